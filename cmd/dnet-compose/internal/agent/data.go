@@ -18,6 +18,9 @@ type DataMover interface {
 	DiscardData(ctx context.Context, path string) error
 	// SetDataAside is new in 0.9.0.
 	SetDataAside(context.Context, datamove.Aside) error
+	// InspectStorage and MarkData are new in 0.10.0. They need no root.
+	InspectStorage(context.Context, StorageQuery) (Storage, error)
+	MarkData(context.Context, datamove.Marking) error
 }
 
 // addDataRoutes registers the routes of DataMover. A method without a result replies with the placeholder true.
@@ -35,6 +38,10 @@ func (l *Local) addDataRoutes(routes *http.ServeMux) {
 	}))
 	routes.Handle("POST /data/aside", handleCall(func(ctx context.Context, aside datamove.Aside) (bool, error) {
 		return true, l.SetDataAside(ctx, aside)
+	}))
+	routes.Handle("POST /data/inspect", handleCall(l.InspectStorage))
+	routes.Handle("POST /data/mark", handleCall(func(ctx context.Context, marking datamove.Marking) (bool, error) {
+		return true, l.MarkData(ctx, marking)
 	}))
 }
 

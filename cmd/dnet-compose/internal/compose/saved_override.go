@@ -12,6 +12,7 @@ import (
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/dropin"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
+	"github.com/docker/libnetwork/cmd/internal/setup"
 	"github.com/docker/libnetwork/internal/util/durable"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
@@ -46,6 +47,11 @@ func (o savedOverride) firstLine() string {
 func (o savedOverride) Write(hostName string, selectors []string) {
 	if o.project.Partial { // the saved override is that of the whole project
 		return
+	}
+
+	warnings := slices.Concat(setup.CheckSystemCompose("/"), setup.CheckOwnCompose("/", setup.FindCaller(os.Getenv)))
+	for _, warning := range warnings {
+		o.Notef("warning: %s; to fix that, run: %s\n", warning.Message, warning.Fix)
 	}
 
 	// PlainName is the project that a plain "docker compose" selects here. It must not load another project's override.

@@ -127,6 +127,11 @@ func Commit(path string) error {
 		return fmt.Errorf("%q: %w", path, fs.ErrExist)
 	}
 
+	// The archive of a superseded copy has its mark, but this copy is about to be the live one.
+	if err := removeAttribute(staged); err != nil {
+		return err
+	}
+
 	// Unlike os.Rename, syscall.Rename replaces an empty directory. It still refuses one that has files.
 	if err := syscall.Rename(staged, path); err != nil {
 		return fmt.Errorf("%q: %w", path, err)
@@ -160,6 +165,7 @@ func SetAside(aside Aside) error {
 	if err := syscall.Rename(path, aside.To); err != nil {
 		return fmt.Errorf("rename %q to %q: %w", path, aside.To, err)
 	}
+	_ = removeAttribute(aside.To) // the new name says as much, and the user may bring the copy back
 	if original.IsDir() {
 		if err := os.Mkdir(path, 0o700); err != nil {
 			return err

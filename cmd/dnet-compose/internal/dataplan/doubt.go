@@ -23,7 +23,7 @@ import (
 // returns none unless a service may have left its data on a host that the record does not know of.
 func ListPathsToDescribe(p *project.Project, s survey.Survey, r plan.Request) map[string][]string {
 	planner := New(p, s, r)
-	planner.CheckMoves() // only to learn what the checks look up; the plan is dropped
+	planner.CheckData() // only to learn what the checks look up; the plan is dropped
 
 	return planner.toDescribe
 }
@@ -72,6 +72,8 @@ type Candidate struct {
 	Infos []datamove.Info
 	// Command starts the services with this copy. It is empty if no command can.
 	Command string
+	// IsRecorded is true if the record has it as live.
+	IsRecorded bool
 }
 
 // measure returns the size of a candidate and the time of its last change, which is zero if it is unknown.
@@ -86,11 +88,18 @@ func (c Candidate) measure() (bytes int64, modified time.Time) {
 	return bytes, modified
 }
 
-// DescribeCandidates returns the end of a refusal, with a line for each candidate. The one that has changed last comes
-// first.
+// DescribeCandidates returns the end of a refusal, with a line for each candidate. A copy that the record has as live
+// comes first, and then the one that has changed last.
 func DescribeCandidates(candidates []Candidate) string {
 	candidates = slices.Clone(candidates)
 	slices.SortStableFunc(candidates, func(a, b Candidate) int {
+		if a.IsRecorded && !b.IsRecorded {
+			return -1
+		}
+		if b.IsRecorded && !a.IsRecorded {
+			return 1
+		}
+
 		_, modifiedA := a.measure()
 		_, modifiedB := b.measure()
 		return modifiedB.Compare(modifiedA)
@@ -107,6 +116,9 @@ func DescribeCandidates(candidates []Candidate) string {
 		if !modified.IsZero() {
 			line += ", and was last changed at " + versions.FormatTime(modified)
 		}
+		if c.IsRecorded {
+			line += "; the last deployment there has used it"
+		}
 		if c.Command != "" {
 			line += "; to go on with it, run: " + c.Command
 		}
@@ -122,23 +134,26 @@ func (p *Planner) refuseToGuess(s types.ServiceConfig, left []hostData) {
 	var locations []project.DataLocation
 	for _, data := range left {
 		p.addMovingPaths(data.host, data.locations)
-		candidates = append(candidates, p.describeCandidate(data.host, data.locations, p.CommandToKeep(data.host.Name, s.Name)))
+		candidates = append(candidates, p.describeCandidate(data.host, s.Name, data.locations, p.CommandToKeep(data.host.Name, s.Name)))
 		locations = append(locations, data.locations...)
 	}
 
 	to := p.reachableHostsOf(s.Name)[0]
 	own := lists.Filter(slices.Concat(locations, findMountedData(p.project, to, s)), to.HasData)
 	if len(own) > 0 {
-		candidates = append(candidates, p.describeCandidate(to, own, p.CommandToKeep("", s.Name)))
+		candidates = append(candidates, p.describeCandidate(to, s.Name, own, p.CommandToKeep("", s.Name)))
 	}
 
 	p.Refuse("service %q would leave its data on %s: %s\n%s",
 		s.Name, left[0].host.Name, describeData(left[0].host, left[0].locations), DescribeCandidates(candidates))
 }
 
-func (p *Planner) describeCandidate(h *survey.Facts, locations []project.DataLocation, command string) Candidate {
+func (p *Planner) describeCandidate(h *survey.Facts, service string, locations []project.DataLocation, command string) Candidate {
 	candidate := Candidate{Host: h.Name, Command: command}
 	for i, d := range locations {
+		if known := p.findCopy(h, service, d); known != nil && known.State == versions.Live {
+			candidate.IsRecorded = true
+		}
 		if info, isKnown := p.lookUp(h, d); isKnown && !slices.Contains(locations[:i], d) {
 			candidate.Infos = append(candidate.Infos, info)
 		}

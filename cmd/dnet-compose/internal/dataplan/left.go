@@ -7,30 +7,10 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 )
-
-// CheckMoves refuses to start services on other hosts than those with their data, unless --leave-data or --move-data
-// names them.
-func (p *Planner) CheckMoves() plan.Plan {
-	for _, name := range p.project.All() {
-		_, isActive := p.project.Model.Services[name]
-		// Once the override is saved, a plain "docker compose up" can start any active service. A rollback saves none.
-		mayStart := slices.Contains(p.Services, name) || (isActive && p.Kind != plan.Restore)
-
-		if mayStart && !slices.Contains(p.LeaveData, name) {
-			p.checkMove(p.project.Services[name])
-		}
-	}
-
-	p.adviseMoves()
-
-	return p.Take()
-}
 
 // hostData is the data that a service has on a host where it is not placed.
 type hostData struct {
@@ -40,16 +20,10 @@ type hostData struct {
 	isCertain bool
 }
 
-// checkMove refuses to start a service without its live data, unless the data moves too.
-func (p *Planner) checkMove(s types.ServiceConfig) {
-	if len(p.reachableHostsOf(s.Name)) == 0 { // it starts nowhere, and its old containers stay
-		return
-	}
-
-	// If the service is established, another host only loses a replica or an old copy, and there is nothing to move.
+// listLeftData returns the live data that a service has on the hosts where it is not placed, or only on the host that
+// --move-data names.
+func (p *Planner) listLeftData(s types.ServiceConfig, staysInPlace bool) []hostData {
 	source := p.MoveFrom[s.Name]
-	isEstablished := p.isEstablished(s)
-	staysInPlace := isEstablished && source == ""
 
 	var left []hostData
 	for _, h := range p.Hosts {
@@ -61,33 +35,7 @@ func (p *Planner) checkMove(s types.ServiceConfig) {
 		}
 	}
 
-	switch {
-	case staysInPlace:
-		for _, data := range left {
-			p.checkDroppedCopy(data, s)
-		}
-	case source == "" && p.isInDoubt(s, left):
-		p.refuseToGuess(s, left)
-		return
-	default:
-		for _, data := range left {
-			p.moveOrRefuse(data.host, s, data.locations)
-		}
-	}
-
-	if slices.Contains(p.Services, s.Name) {
-		p.checkRecordedCopies(s, isEstablished || len(left) > 0)
-		p.checkStaleCopies(s)
-	}
-}
-
-// isEstablished reports whether a service has a container on a host where it is placed, which does not mount a stale
-// copy of its data.
-func (p *Planner) isEstablished(s types.ServiceConfig) bool {
-	return slices.ContainsFunc(p.reachableHostsOf(s.Name), func(h *survey.Facts) bool {
-		isStale := func(d project.DataLocation) bool { return p.findStaleCopy(h, s.Name, d) != nil }
-		return h.HasRealContainerOn(p.project, s.Name) && !slices.ContainsFunc(findMountedData(p.project, h, s), isStale)
-	})
+	return left
 }
 
 // findLeftData returns the live data that a service has on a host where it is not placed. If the service stays in
@@ -101,7 +49,7 @@ func (p *Planner) findLeftData(h *survey.Facts, s types.ServiceConfig, staysInPl
 		data.locations = lists.Filter(mounts, func(d project.DataLocation) bool { return !p.isLeftBehind(h, s.Name, d) })
 		data.isCertain = true
 
-		if len(mounts) > 0 && len(data.locations) == 0 && h.HasRealContainerOn(p.project, s.Name) {
+		if len(mounts) > 0 && len(data.locations) == 0 && h.HasRealContainerOn(p.project, s.Name) && !p.createsNoContainer() {
 			p.warnOfOldCopy(h, s.Name, mounts)
 			p.warnOfLateWrites(h, s.Name, mounts)
 		}
@@ -150,7 +98,7 @@ func (p *Planner) warnOfOldCopy(h *survey.Facts, service string, data []project.
 func (p *Planner) checkDroppedCopy(left hostData, s types.ServiceConfig) {
 	h := left.host
 
-	// checkMove has found a container on both hosts, unless the service has several.
+	// checkService has found a container on both hosts, unless the service has several.
 	old := h.ContainersOf(p.project, s.Name)[0]
 	current := append(p.reachableHostsOf(s.Name)[0].ContainersOf(p.project, s.Name), old)[0]
 
@@ -180,8 +128,8 @@ func (p *Planner) moveOrRefuse(from *survey.Facts, s types.ServiceConfig, leftDa
 		return
 	}
 
-	p.Refuse("service %q would leave its data on %s: %s; to start it without that data, add --leave-data %[1]s",
-		s.Name, from.Name, describeData(from, leftData))
+	p.Refuse("service %q would leave its data on %s: %s; to start it without that data, %s",
+		s.Name, from.Name, describeData(from, leftData), p.adviseLeaving(s.Name))
 
 	if obstacle != "" {
 		p.Refuse("--move-data cannot move service %q, because %s", s.Name, obstacle)
@@ -270,61 +218,12 @@ func classifyMount(p *project.Project, h *survey.Facts, s types.ServiceConfig, m
 // findUnmountedData returns the data on a host that a service without containers has used, as after down. Where the
 // record does not say so, it returns the data that the service has probably used.
 func (p *Planner) findUnmountedData(h *survey.Facts, s types.ServiceConfig) []project.DataLocation {
-	var found []project.DataLocation
-	for _, v := range lists.Filter(p.project.ListDataMounts(s), project.HoldsData) {
-		d := p.project.DataLocationOf(v)
-		isRecorded := slices.ContainsFunc(p.listLiveCopies(s.Name), func(live versions.Copy) bool {
-			return live.Location == p.project.LocationOf(d)
+	known := append(p.guessCopies(h, s), p.listLiveCopies(s.Name)...)
+	declared := lists.Map(lists.Filter(p.project.ListDataMounts(s), project.HoldsData), p.project.DataLocationOf)
+
+	return lists.Filter(declared, func(d project.DataLocation) bool {
+		return slices.ContainsFunc(known, func(entry versions.Copy) bool {
+			return entry.HostID == h.ID && entry.Location == p.project.LocationOf(d) && !h.LacksData(entry.Location)
 		})
-
-		var isLeft bool
-		if known := p.findCopy(h, s.Name, d); known != nil {
-			isLeft = known.State == versions.Live && !h.LacksData(known.Location)
-		} else if !isRecorded || p.MoveFrom[s.Name] == h.Name {
-			isLeft = p.mayHaveUsed(h, s.Name, v)
-		}
-
-		if isLeft {
-			found = append(found, d)
-		}
-	}
-
-	return found
-}
-
-// mayHaveUsed reports whether a host has data at the source of a mount, which may be a service's.
-func (p *Planner) mayHaveUsed(h *survey.Facts, service string, v types.ServiceVolumeConfig) bool {
-	d := p.project.DataLocationOf(v)
-	existsOn := func(h *survey.Facts) bool { return h.HasData(d) }
-	if !existsOn(h) || p.isProjectsOwnPath(h, service, d.Path) || p.findStaleCopy(h, service, d) != nil {
-		return false
-	}
-
-	// The data may belong to another service that is placed on this host and has the same mount. Assume so if the
-	// project has containers here, or if this service has a copy where it is placed.
-	isShared := slices.Contains(p.project.HostsOfServices(p.project.SharesSource(v)), h.Name)
-	hostRunsProject := len(h.Services(p.project.Name)) > 0
-	belongsToOtherService := isShared && (hostRunsProject || slices.ContainsFunc(p.reachableHostsOf(service), existsOn))
-
-	return !belongsToOtherService && !p.isEmpty(h, d)
-}
-
-// isProjectsOwnPath reports whether a writable path on a host is part of the project's files, rather than data that a
-// service has left there.
-func (p *Planner) isProjectsOwnPath(h *survey.Facts, service, path string) bool {
-	if path == "" { // the data is a volume
-		return false
-	}
-
-	// A local path counts as the project's unless the user wants it moved. That is safe if the service's new hosts have
-	// reported their paths, because CheckPaths then refuses a host that lacks it.
-	if h.IsLocal {
-		canCheckNewHosts := !slices.ContainsFunc(p.reachableHostsOf(service), func(placed *survey.Facts) bool {
-			return placed.Paths == nil
-		})
-		return canCheckNewHosts && !slices.Contains(p.MoveData, service)
-	}
-
-	// A directory with the same files as the local one is just another checkout.
-	return h.Files != nil && p.Files != nil && mounted.Same(p.Files, h.Files, path)
+	})
 }

@@ -63,6 +63,11 @@ func (p *Planner) listLiveCopies(service string) []versions.Copy {
 	})
 }
 
+// hasLiveCopyOf reports whether the record has a live copy of some data of a service, on any host.
+func (p *Planner) hasLiveCopyOf(service string, d project.DataLocation) bool {
+	return slices.ContainsFunc(p.listLiveCopies(service), func(live versions.Copy) bool { return live.Location == p.project.LocationOf(d) })
+}
+
 // HasLiveCopy reports whether the record has live data of a service on some host.
 func (p *Planner) HasLiveCopy(service string) bool { return len(p.listLiveCopies(service)) > 0 }
 
@@ -92,9 +97,9 @@ func (p *Planner) checkRecordedCopies(s types.ServiceConfig, hasOtherData bool) 
 		switch {
 		case h != nil:
 			if h.LacksData(entry.Location) && entry.Target == "" && (p.project.IsPlacedOn(h.Name, s.Name) || !hasOtherData) {
-				p.Warn("service %q starts without its data: %s has been deleted on %s", s.Name, describeCopy(entry), h.Name)
+				p.warnOfDeletedCopy(s.Name, entry)
 			}
-		case p.isOnLeftOutReplica(entry), p.isRestored(s, entry):
+		case p.isOnLeftOutReplica(entry):
 		case hasOtherData || p.hasOtherReplica(entry):
 			if p.project.Replicated(s.Name) && !isMember(p.Cluster.Hosts, entry.HostID) && entry.Target == "" {
 				p.Warn("service %q has lost its data on %s, which %s: %s; another replica still has its own",
@@ -110,22 +115,16 @@ func (p *Planner) checkRecordedCopies(s types.ServiceConfig, hasOtherData bool) 
 	}
 }
 
+func (p *Planner) warnOfDeletedCopy(service string, entry versions.Copy) {
+	p.Warn("service %q starts without its data: %s has been deleted on %s", service, describeCopy(entry), p.FindByID(entry.HostID).Name)
+}
+
 // isOnLeftOutReplica reports whether a copy is on a member of the cluster that was not surveyed, but still has the
 // service according to compose.hosts.
 func (p *Planner) isOnLeftOutReplica(entry versions.Copy) bool {
 	isLeftOut := p.FindByID(entry.HostID) == nil && p.FindHost(entry.Host) == nil
 
 	return isLeftOut && isMember(p.Cluster.Hosts, entry.HostID) && p.project.IsPlacedOn(entry.Host, entry.Service)
-}
-
-// isRestored reports whether a service's host has a volume that the record has only on a host that is gone. Either the
-// two have one name, and only dnet was reinstalled or the user has restored the volume, or the service only reads it.
-func (p *Planner) isRestored(s types.ServiceConfig, entry versions.Copy) bool {
-	v, _ := p.project.FindDataMount(s, entry.Location)
-
-	return slices.ContainsFunc(p.reachableHostsOf(s.Name), func(h *survey.Facts) bool {
-		return entry.Volume != "" && !h.LacksData(entry.Location) && (h.Name == entry.Host || v.ReadOnly)
-	})
 }
 
 // hasOtherReplica reports whether a service keeps another live copy of the same data on a host where it is placed. For a
@@ -145,6 +144,8 @@ func (p *Planner) hasOtherReplica(entry versions.Copy) bool {
 // describeFate says why the host of a copy was not surveyed.
 func (p *Planner) describeFate(entry versions.Copy) string {
 	switch {
+	case entry.IsReverted():
+		return "has returned to a snapshot"
 	case p.FindHost(entry.Host) != nil: // another installation answers under its name
 		return "has been reinstalled"
 	case isMember(p.Cluster.Hosts, entry.HostID):
@@ -166,11 +167,22 @@ func (p *Planner) refuseWithoutData(service string, lost []versions.Copy) {
 	alone := p.Request
 	alone.Named = []string{service} // so that no migration runs before the restore
 
-	p.Refuse("service %q would leave its data on %s, which %s: %s, last seen in use at %s\n"+
+	p.Refuse("service %q would leave its data on %s, which %s: %s, last seen in use at %s\n%s"+
 		"to start it without that data, run: %s\n"+
 		"to restore a backup first, as %s describes, start only that service: %s",
-		service, latest.Host, p.describeFate(latest), lists.Join(names), versions.FormatTime(latest.Seen),
+		service, latest.Host, p.describeFate(latest), lists.Join(names), versions.FormatTime(latest.Seen), p.describeOlderCopies(latest),
 		p.UpCommand("--leave-data", service), restoreGuide, alone.UpCommand("--leave-data", service))
+}
+
+// describeOlderCopies returns a line for each superseded copy of some lost data, which may be better than none.
+func (p *Planner) describeOlderCopies(lost versions.Copy) (lines string) {
+	for _, h := range p.Hosts {
+		if stale := p.findStaleCopy(h, lost.Service, dataLocation(lost.Location)); stale != nil && stale.State == versions.Superseded {
+			lines += fmt.Sprintf("%s still has the copy that was superseded at %s\n", h.Name, versions.FormatTime(stale.Since))
+		}
+	}
+
+	return lines
 }
 
 // checkStaleCopies refuses to start a service on a superseded or unfinished copy that no move replaces.
@@ -178,8 +190,12 @@ func (p *Planner) checkStaleCopies(s types.ServiceConfig) {
 	move := p.FindDataMove(s.Name)
 
 	for _, h := range p.reachableHostsOf(s.Name) {
-		declared := lists.Map(p.project.ListDataMounts(s), p.project.DataLocationOf)
-		locations := append(findMountedData(p.project, h, s), declared...)
+		locations := findMountedData(p.project, h, s)
+		for _, d := range lists.Map(p.project.ListDataMounts(s), p.project.DataLocationOf) {
+			if !p.createsNoContainer() || (h.HasContainerOn(p.project, s.Name) && h.UsesData(p.project, d)) {
+				locations = append(locations, d)
+			}
+		}
 
 		for _, d := range locations {
 			stale := p.findStaleCopy(h, s.Name, d)
@@ -204,5 +220,22 @@ func (p *Planner) checkStaleCopy(h *survey.Facts, service string, stale versions
 		return
 	}
 
-	p.Refuse("service %q would start on %s; to start it on that older data, add --leave-data %[1]s", service, problem)
+	// After "down --volumes", the user has given the data up, and the older copy is all that stands in the way.
+	var fresh string
+	if stale.Volume != "" && stale.Target == "" && p.hasGivenUp(stale) {
+		fresh = "\nto start it empty, first delete that copy: " + commandToDelete(h, stale.Volume)
+	}
+
+	p.Refuse("service %q would start on %s; to start it on that older data, %s%s", service, problem, p.adviseLeaving(service), fresh)
+}
+
+// hasGivenUp reports whether the record has a superseded copy, but no longer the one that has superseded it.
+func (p *Planner) hasGivenUp(stale versions.Copy) bool {
+	if p.Record == nil || p.Record.Data.Find(stale.Service, stale.Location, stale.HostID) == nil || stale.State != versions.Superseded {
+		return false
+	}
+
+	return !slices.ContainsFunc(p.copies, func(entry versions.Copy) bool {
+		return entry.Location == stale.Location && entry.State == versions.Live
+	})
 }

@@ -47,7 +47,7 @@ func (p *Planner) hasMovedFrom(service string, h *survey.Facts) bool {
 	})
 }
 
-// FindDataMove returns the move of a service's data, or nil. CheckMoves must have run.
+// FindDataMove returns the move of a service's data, or nil. CheckData must have run.
 func (p *Planner) FindDataMove(service string) *plan.MoveData {
 	return lists.Find(p.Moves, func(move *plan.MoveData) bool { return slices.Contains(move.Services, service) })
 }
@@ -184,6 +184,7 @@ func (p *Planner) PlanMoveChecks() plan.Plan {
 		for _, h := range []*survey.Facts{p.FindHost(move.From), p.FindHost(move.To)} {
 			p.checkOtherWriters(h, move)
 		}
+		p.warnOfOtherUsers(move)
 		p.findReplaceable(move)
 		p.Add(plan.CheckMove{Move: *move})
 	}
@@ -199,7 +200,7 @@ func (p *Planner) findReplaceable(move *plan.MoveData) {
 	move.KeepNew = p.CommandToKeep("", move.Services...)
 
 	isStale := func(use plan.DataUse) bool {
-		d := project.DataLocation{Path: use.Location.Path, Volume: use.Location.Volume, Target: use.Location.Target}
+		d := dataLocation(use.Location)
 		isChosenAway := p.MoveFrom[use.Service] != "" && !to.LacksData(use.Location)
 		return isChosenAway || p.findStaleCopy(to, use.Service, d) != nil
 	}
@@ -217,10 +218,7 @@ func (p *Planner) findReplaceable(move *plan.MoveData) {
 func (p *Planner) isUsedByOthers(h *survey.Facts, move *plan.MoveData, data plan.Data) bool {
 	isMountedByOther := slices.ContainsFunc(h.Containers, func(c survey.Container) bool {
 		isOther := !slices.Contains(move.Services, c.Service(p.project.Name))
-		return isOther && slices.ContainsFunc(c.Mounts, func(m survey.Mount) bool {
-			source := locateData(h, project.DataLocation{Volume: m.Name, Path: m.Source}).Source()
-			return (data.Volume != nil && m.Name == data.Volume.Name) || (source != "" && mounted.Below(source, data.Source()))
-		})
+		return isOther && mountsData(h, c, data)
 	})
 
 	return isMountedByOther || slices.ContainsFunc(p.copies, func(entry versions.Copy) bool {
@@ -229,6 +227,30 @@ func (p *Planner) isUsedByOthers(h *survey.Facts, move *plan.MoveData, data plan
 		isSameData := slices.ContainsFunc(move.UsesOf(data), func(use plan.DataUse) bool { return use.Location == entry.Location })
 		return isOthers && isSameData && entry.HostID == h.ID
 	})
+}
+
+// mountsData reports whether a container mounts some data, or a part of it.
+func mountsData(h *survey.Facts, c survey.Container, data plan.Data) bool {
+	return slices.ContainsFunc(c.Mounts, func(m survey.Mount) bool {
+		source := locateData(h, project.DataLocation{Volume: m.Name, Path: m.Source}).Source()
+		return (data.Volume != nil && m.Name == data.Volume.Name) || (source != "" && mounted.Below(source, data.Source()))
+	})
+}
+
+// warnOfOtherUsers names the containers, of any project, that stay behind with the original of some data whose writer moves.
+func (p *Planner) warnOfOtherUsers(move *plan.MoveData) {
+	from := p.FindHost(move.From)
+
+	for _, data := range move.Data {
+		isWritten := slices.ContainsFunc(move.UsesOf(data), func(use plan.DataUse) bool { return !use.IsReadOnly })
+
+		for _, c := range from.Containers {
+			if isWritten && !slices.Contains(move.Services, c.Service(p.project.Name)) && mountsData(from, c, data) {
+				p.Warn("%s: container %s also mounts %s, and keeps the original, which no longer gets the writes of %s",
+					from.Name, c.Name(), data, lists.Join(move.Services))
+			}
+		}
+	}
 }
 
 // checkOtherWriters refuses a move if a running container on a host can write to the data, and is not stopped by the

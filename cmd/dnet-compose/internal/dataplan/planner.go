@@ -20,7 +20,7 @@ type Planner struct {
 	plan.Request
 	plan.Plan
 
-	// copies says where the record has the data.
+	// copies says where the record and the marks have the data.
 	copies versions.Copies
 
 	// Moves has the copies that --move-data asks for. movable lists the refused services that the flag could move.
@@ -34,7 +34,9 @@ type Planner struct {
 
 // New returns a planner for one command.
 func New(p *project.Project, s survey.Survey, r plan.Request) *Planner {
-	return &Planner{project: p, Survey: s, Request: r, copies: readCopies(p, s.Record), toDescribe: map[string][]string{}}
+	copies := addMarkedCopies(p, s, readCopies(p, s.Record))
+
+	return &Planner{project: p, Survey: s, Request: r, copies: copies, toDescribe: map[string][]string{}}
 }
 
 // reachableHostsOf returns the hosts of a service that have answered.
@@ -81,7 +83,7 @@ func (p *Planner) warnOfChangedVolume(service string, v types.ServiceVolumeConfi
 	for _, h := range p.reachableHostsOf(service) {
 		if existing := h.FindVolume(declared.Name); existing != nil && !existing.HasDefinition(declared) {
 			p.Warn("%s: volume %s keeps its data, so its new definition is not applied; "+
-				"to apply it, give the volume another name, and copy the data", h.Name, declared.Name)
+				"to apply it, give the volume another name, copy the data, and add --leave-data %s", h.Name, declared.Name, service)
 		}
 	}
 }

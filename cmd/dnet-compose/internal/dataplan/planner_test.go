@@ -56,7 +56,7 @@ func TestCheckMoves(t *testing.T) {
 
 		p := surveytest.Place(t, projecttest.Load(t, `{services: {db: {image: x, volumes: ["data:/data"]}}, volumes: {data: }}`), test.hosts)
 		planner := New(p, s.Survey, test.request)
-		got := plantest.Describe(planner.CheckMoves())
+		got := plantest.Describe(planner.CheckData())
 
 		if !strings.HasPrefix(got, test.want) || (test.want == "" && got != "") || len(planner.Moves) != test.moves {
 			t.Errorf("%s: got %q with %d moves, want %q with %d", test.name, got, len(planner.Moves), test.want, test.moves)

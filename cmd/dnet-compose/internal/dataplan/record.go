@@ -1,8 +1,11 @@
 package dataplan
 
 import (
+	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
@@ -51,7 +54,18 @@ func findHeirs(p *project.Project, copies versions.Copies, entry versions.Copy) 
 		hasOwnEntry := slices.ContainsFunc(copies, func(other versions.Copy) bool {
 			return other.Service == name && other.Location == entry.Location
 		})
-		return mounts && !hasOwnEntry && (!v.ReadOnly || !p.HasWriter(v))
+		inherits := mounts && (!v.ReadOnly || !p.HasWriter(v))
+		isNew := !slices.ContainsFunc(copies, func(other versions.Copy) bool { return other.Service == name })
+		return (inherits && !hasOwnEntry) || (isNew && mountsAlike(p, p.Services[name], entry))
+	})
+}
+
+// mountsAlike reports whether a service mounts a path with the same last element at the same target as a copy, as after the
+// renaming of both the service and the project's directory.
+func mountsAlike(p *project.Project, s types.ServiceConfig, entry versions.Copy) bool {
+	return entry.Path != "" && slices.ContainsFunc(s.Volumes, func(v types.ServiceVolumeConfig) bool {
+		hasSameName := filepath.Base(p.SourcePath(v)) == filepath.Base(entry.Path)
+		return project.HoldsData(v) && hasSameName && filepath.Clean(v.Target) == entry.Mount
 	})
 }
 
@@ -74,10 +88,12 @@ func addMountedCopies(p *project.Project, s survey.Survey, copies versions.Copie
 		for _, h := range findCurrentHosts(p, s, name) {
 			for _, entry := range listMountedCopies(p, h, name) {
 				known := copies.Find(name, entry.Location, h.ID)
-				if known == nil {
+				if known == nil && !replacesLostCopy(s, copies, entry) && h.FindMark(entry.Location) == nil {
 					copies.MakeLive(entry)
-				} else if known.State == versions.Live {
+				} else if known != nil && known.State == versions.Live {
 					known.Host = h.Name
+					known.Mount = entry.Mount
+					known.IsReadOnly = entry.IsReadOnly
 					known.Seen = time.Now()
 				}
 			}
@@ -88,6 +104,15 @@ func addMountedCopies(p *project.Project, s survey.Survey, copies versions.Copie
 		h := s.FindByID(entry.HostID)
 		isAnonymous := entry.Target != "" && entry.State == versions.Live
 		return h != nil && isAnonymous && !h.UsesData(p, project.DataLocation{Volume: entry.Volume})
+	})
+}
+
+// replacesLostCopy reports whether the live copy of the same data is on a host that is gone. Only an approved plan may then
+// make another copy live.
+func replacesLostCopy(s survey.Survey, copies versions.Copies, entry versions.Copy) bool {
+	return slices.ContainsFunc(copies, func(other versions.Copy) bool {
+		isSameData := other.Service == entry.Service && other.Location == entry.Location
+		return isSameData && other.State == versions.Live && !isMember(s.Cluster.Hosts, other.HostID)
 	})
 }
 
@@ -108,14 +133,27 @@ func listMountedCopies(p *project.Project, h *survey.Facts, service string) []ve
 
 	// A replica can lose its anonymous volumes without harm.
 	mounts := lists.Filter(findMountedData(p, h, s), func(d project.DataLocation) bool { return !d.IsAnonymousVolume() || !p.Replicated(service) })
+	own := &survey.Facts{Containers: h.ContainersOf(p, service)}
 	for _, v := range lists.Filter(s.Volumes, p.IsReadOnlyVolume) {
-		if d := p.DataLocationOf(v); (&survey.Facts{Containers: h.ContainersOf(p, service)}).UsesData(p, d) {
-			mounts = append(mounts, d)
+		if d := p.DataLocationOf(v); own.UsesData(p, d) {
+			lists.AddOnce(&mounts, d)
 		}
 	}
 
+	all := lists.FlatMap(own.Containers, func(c survey.Container) []survey.Mount { return c.Mounts })
+
 	return lists.Map(mounts, func(d project.DataLocation) versions.Copy {
-		return versions.Copy{Service: service, Location: p.LocationOf(d), HostID: h.ID, Host: h.Name}
+		uses := lists.Filter(all, func(m survey.Mount) bool { return m.Name == d.Volume && (d.Volume != "" || m.Source == d.Path) })
+		writable := lists.Find(uses, func(m survey.Mount) bool { return m.RW })
+
+		return versions.Copy{
+			Service:    service,
+			Location:   p.LocationOf(d),
+			Mount:      writable.Destination,
+			IsReadOnly: !writable.RW,
+			HostID:     h.ID,
+			Host:       h.Name,
+		}
 	})
 }
 
@@ -128,16 +166,13 @@ func Settle(p *project.Project, s survey.Survey, r plan.Request) versions.Copies
 	for _, name := range r.Services {
 		hosts := findCurrentHosts(p, s, name)
 		isInPlace := len(hosts) > 0 && p.IsPlacedOn(hosts[0].Name, name)
-		if !isInPlace || slices.Contains(r.MoveData, name) { // a move records its own result
+		isUnchecked := name == r.OneOff.Service                             // the plan has checked the one-off container, and no other
+		if !isInPlace || slices.Contains(r.MoveData, name) || isUnchecked { // a move records its own result
 			continue
 		}
 
 		for _, h := range hosts {
-			for _, entry := range listMountedCopies(p, h, name) {
-				if known := copies.Find(name, entry.Location, h.ID); known != nil && known.State != versions.Live {
-					copies.MakeLive(entry)
-				}
-			}
+			copies = adoptMountedCopies(copies, name, h.ID, listMountedCopies(p, h, name))
 		}
 		for _, entry := range slices.Clone(copies) {
 			if entry.Service == name && entry.State == versions.Live && hasLeft(p, s, r, entry) {
@@ -147,6 +182,20 @@ func Settle(p *project.Project, s survey.Survey, r plan.Request) versions.Copies
 	}
 
 	return copies
+}
+
+// adoptMountedCopies makes the copies that a service mounts on a host its only live ones there.
+func adoptMountedCopies(copies versions.Copies, service, hostID string, mounted []versions.Copy) versions.Copies {
+	for _, entry := range mounted {
+		if known := copies.Find(service, entry.Location, hostID); known == nil || known.State != versions.Live {
+			copies.MakeLive(entry)
+		}
+	}
+
+	return slices.DeleteFunc(copies, func(entry versions.Copy) bool {
+		isMounted := slices.ContainsFunc(mounted, func(other versions.Copy) bool { return other.Location == entry.Location })
+		return entry.Service == service && entry.HostID == hostID && entry.State == versions.Live && !isMounted
+	})
 }
 
 // hasLeft reports whether a service that runs where it is placed has left the host of a copy.

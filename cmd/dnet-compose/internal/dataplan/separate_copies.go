@@ -21,7 +21,7 @@ func (p *Planner) checkPerHostCopies(service string, v types.ServiceVolumeConfig
 		return
 	}
 
-	hosts := p.project.HostsOfServices(p.project.SharesSource(v))
+	hosts := p.listHostsSharing(v)
 	data := p.project.DataLocationOf(v)
 	inUse := slices.ContainsFunc(p.ListedHosts(), func(h *survey.Facts) bool { return h.UsesData(p.project, data) })
 	users := lists.Filter(p.Services, func(name string) bool { return p.project.SharesSource(v)(p.project.Services[name]) })
@@ -44,10 +44,20 @@ func (p *Planner) checkPerHostCopies(service string, v types.ServiceVolumeConfig
 	}
 }
 
+// listHostsSharing returns the hosts of the services that mount the same data. A task counts only once it gets a regular
+// container, because "run" takes it to the data.
+func (p *Planner) listHostsSharing(v types.ServiceVolumeConfig) []string {
+	return p.project.HostsOfServices(func(s types.ServiceConfig) bool {
+		isDeployed := slices.Contains(p.Services, s.Name) || p.HasContainerAnywhere(p.project, s.Name)
+		followsData := len(s.Profiles) > 0 && !p.project.IsNamed(s.Name) && !isDeployed
+		return !followsData && p.project.SharesSource(v)(s)
+	})
+}
+
 // isSeparateOnEachHost reports whether v is a writable volume or directory of which several hosts have their own copy.
 func (p *Planner) isSeparateOnEachHost(v types.ServiceVolumeConfig) bool {
 	isLocalDataDirectory := p.project.HoldsHostLocalData(v) && p.LocalPaths[v.Source] != survey.File
-	return isLocalDataDirectory && len(p.project.HostsOfServices(p.project.SharesSource(v))) > 1
+	return isLocalDataDirectory && len(p.listHostsSharing(v)) > 1
 }
 
 // describePerHostCopies returns the warning for a mount that isSeparateOnEachHost, or "" if it deserves
@@ -64,7 +74,7 @@ func (p *Planner) describePerHostCopies(service string, v types.ServiceVolumeCon
 		return ""
 	}
 
-	hosts := p.project.HostsOfServices(p.project.SharesSource(v))
+	hosts := p.listHostsSharing(v)
 	return fmt.Sprintf("service %q writes to %s, and each of %s has its own", service, data, lists.Join(hosts))
 }
 
@@ -81,7 +91,7 @@ func (p *Planner) hostsWithoutWriter(writer string, v types.ServiceVolumeConfig,
 		writerHosts = p.project.HostsByService[writer]
 	}
 
-	return lists.Filter(p.project.HostsOfServices(p.project.SharesSource(v)), func(host string) bool {
+	return lists.Filter(p.listHostsSharing(v), func(host string) bool {
 		return !slices.Contains(writerHosts, host)
 	})
 }

@@ -26,7 +26,8 @@ func (p *Planner) ListHostsLeftBehind(service string) []string {
 	// The record's live copies are superseded only at the end of the command.
 	leavesData := slices.Contains(p.LeaveData, service)
 	for _, entry := range p.copies {
-		if entry.Service == service && (entry.State != versions.Live || leavesData || move != nil) {
+		isLeft := entry.State != versions.Live || leavesData || move != nil
+		if entry.Service == service && isLeft && !entry.IsReverted() { // no host has the ID of a reverted copy
 			ids = append(ids, entry.HostID)
 		}
 	}

@@ -40,7 +40,7 @@ func (j *job) down(ctx context.Context) error {
 		j.fleet.DisableWithdrawal()
 	}
 
-	found, err := j.survey(ctx, surveyor.Scope{Lock: true, Cluster: true, Record: true})
+	found, err := j.survey(ctx, surveyor.Scope{Lock: true, Cluster: true, Record: true, Data: true})
 	if err != nil {
 		return err
 	}
@@ -59,19 +59,17 @@ func (j *job) down(ctx context.Context) error {
 		return err
 	}
 
-	if !j.options.DryRun {
-		recorder.NoteDataBeforeDown(ctx, j.store, j.project, found)
+	e := j.newExecutor(planned, nil)
+	if j.options.DryRun {
+		return e.Execute(ctx, planned.Actions)
 	}
 
-	e := j.newExecutor(planned, nil)
+	recorded := recorder.BeginDown(ctx, j.store, j.fleet, j.project, found)
 	if err := e.Execute(ctx, planned.Actions); err != nil {
 		return e.Summarize(err)
 	}
-	if !removal.Volumes || j.options.DryRun {
-		return nil
-	}
 
-	return recorder.ForgetDeletedVolumes(ctx, j.store, j.fleet, found)
+	return recorded.End(ctx, removal.Volumes)
 }
 
 // selectServicesToStop checks the command line of stop or down, and returns its services.

@@ -133,7 +133,7 @@ func (c *fakeCompose) removeOrphans(ctx context.Context, everything bool) error 
 	}
 	return c.site.step(ctx, everything, func() error {
 		if everything {
-			c.host.networks = nil
+			c.host.networks = slices.DeleteFunc(c.host.networks, isProjectNetwork)
 		}
 		return nil
 	})
@@ -276,11 +276,11 @@ func (c *fakeCompose) create(s types.ServiceConfig, name string) *fakeContainer 
 	}
 	if s.NetworkMode == "none" {
 		out.NetworkSettings.Networks = nil
-	} else if len(c.host.networks) == 0 {
-		c.host.networks = []survey.Network{{
+	} else if !slices.ContainsFunc(c.host.networks, isProjectNetwork) {
+		c.host.networks = append(c.host.networks, survey.Network{
 			ID: "n", Name: network, Driver: "dnet", Labels: map[string]string{project.LabelProject: story.Name},
 			Options: map[string]string{"network": network, "driver": "overlay", "multicast": "true"},
-		}}
+		})
 		c.site.networks[network] = true
 	}
 	c.host.containers = append(c.host.containers, out)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
@@ -34,6 +35,12 @@ func (s *fakeSite) serveMove(h *fakeHost, r *http.Request, body []byte) (status 
 		s.must(json.Unmarshal(body, &volume.Volume))
 		volume.Mountpoint = mountpointOf(volume.Name)
 		h.volumes[volume.Name] = volume
+	case path == "/networks/create": // only a notice is created so
+		var notice survey.Network
+		s.must(json.Unmarshal(body, &notice))
+		notice.ID = fmt.Sprint("notice", s.next())
+		notice.Driver = "null"
+		h.networks = append(h.networks, notice)
 	case strings.HasPrefix(path, "/volumes/") && r.Method == http.MethodDelete:
 		delete(h.volumes, filepath.Base(path))
 	case path == "/containers/create":
@@ -121,6 +128,7 @@ func (a *fakeAgent) CommitData(ctx context.Context, path string) error {
 	return a.site.step(ctx, true, func() error {
 		volume := a.host.volumeAt(path)
 		volume.id = volume.staged
+		volume.mark = nil
 		return nil
 	})
 }
@@ -128,6 +136,44 @@ func (a *fakeAgent) CommitData(ctx context.Context, path string) error {
 func (a *fakeAgent) DiscardData(ctx context.Context, path string) error {
 	return a.site.step(ctx, true, func() error {
 		a.host.volumeAt(path).staged = ""
+		return nil
+	})
+}
+
+func isProjectNetwork(n survey.Network) bool { return n.Driver == "dnet" }
+
+// InspectStorage keeps the marks of paths beside the host's files, whose file system may lack extended attributes.
+func (a *fakeAgent) InspectStorage(ctx context.Context, q agent.StorageQuery) (storage agent.Storage, _ error) {
+	err := a.site.step(ctx, false, func() error {
+		storage = agent.ReadStorage(a.store, agent.StorageQuery{Project: q.Project})
+
+		for _, path := range q.Paths {
+			place := datamove.Inspect([]string{a.host.root + path})[a.host.root+path]
+			if volume := a.host.volumeAt(path); volume.Mountpoint == path {
+				place = datamove.Place{Exists: true, Resolved: path, Mark: volume.mark}
+			} else if place.Exists {
+				place.Mark = a.host.marks[path]
+			}
+			storage.Places[path] = place
+		}
+		return nil
+	})
+
+	return storage, err
+}
+
+func (a *fakeAgent) MarkData(ctx context.Context, marking datamove.Marking) error {
+	return a.site.step(ctx, true, func() error {
+		if volume := a.host.volumeAt(marking.Path); volume.Mountpoint == marking.Path {
+			volume.mark = marking.Mark
+			return nil
+		}
+
+		if a.host.marks == nil {
+			a.host.marks = map[string]*datamove.Mark{}
+		}
+		a.host.marks[marking.Path] = marking.Mark
+
 		return nil
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
@@ -53,6 +54,8 @@ type fakeHost struct {
 	images     fakeImages
 	events     []story.Event
 	lockedBy   *fakeAgent
+	// marks has the marks of its paths.
+	marks map[string]*datamove.Mark
 }
 
 type fakeVolume struct {
@@ -60,6 +63,7 @@ type fakeVolume struct {
 	// id stands for its contents, and staged for those of an unfinished copy.
 	id, staged string
 	written    time.Time
+	mark       *datamove.Mark
 }
 
 type fakeContainer struct {

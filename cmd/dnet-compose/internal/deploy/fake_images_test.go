@@ -288,6 +288,11 @@ func (a *fakeAgent) WriteBlob(ctx context.Context, projectName, name string, dat
 	if err := a.host.images.recordErr; err != nil {
 		return err
 	}
+	if a.site.failsWrite != nil {
+		if err := a.site.failsWrite(a.host.name, name, data); err != nil {
+			return err
+		}
+	}
 
 	return a.site.step(ctx, true, func() error { return a.store.WriteBlob(projectName, name, data) })
 }

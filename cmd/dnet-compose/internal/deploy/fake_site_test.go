@@ -41,6 +41,10 @@ type fakeSite struct {
 	composeFile, lines string
 	// login is the user who runs the command.
 	login int
+	// lacksSudoEverywhere gives that user a state directory of their own on all hosts.
+	lacksSudoEverywhere bool
+	// failsWrite returns the error of a write to a host's state directory. It may be nil.
+	failsWrite func(host, blob string, data []byte) error
 	// projectFlag is the value of -p, or empty.
 	projectFlag string
 	// composeRelease is the version of the Compose that runs, if that is not the usual one. isTerminal is true if a person can answer.

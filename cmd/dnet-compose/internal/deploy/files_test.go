@@ -27,7 +27,7 @@ func (s *fakeSite) Directories(host string) (projectName, state string) {
 
 // stateOf returns the state directory of the command's agent on a host.
 func (s *fakeSite) stateOf(h *fakeHost) string {
-	if h == s.hosts[0] && s.login != 0 {
+	if s.lacksSudoEverywhere || (h == s.hosts[0] && s.login != 0) {
 		return filepath.Join(h.root, "home")
 	}
 	return filepath.Join(h.root, "state")

@@ -1,18 +1,15 @@
 package deploy
 
 import (
-	"context"
 	"os"
 	"slices"
-	"strings"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/dataplan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/surveyor"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 	"github.com/docker/libnetwork/cmd/internal/inputfile"
-	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // placeProject applies compose.hosts to a project. If the user has named the Compose files, a verb that
@@ -47,45 +44,25 @@ func (p *source) readCurrentPlacement() *project.Project {
 	return current
 }
 
-// placeTask chooses the host for a run of a service from a second Compose file, which compose.hosts cannot name: that of
-// --on, or else the one with the data of the services to start, or else the first.
-func (j *job) placeTask(ctx context.Context, service string, services []string) error {
-	placed := j.project
-	if j.options.RemoveOrphans {
-		return project.Invalidf("--remove-orphans would remove the services of %s that these files lack", placed.FileName())
-	}
-	if placed.IsNamed(service) {
-		return nil
-	}
-	if j.options.On != "" {
-		j.project = placed.WithUnnamedOn(j.options.On)
-		return nil
-	}
+// followContainers lets start and restart reach a service whose line in compose.hosts has changed without a deployment of
+// that service. An outline has the whole file, also after "up SERVICE" or a failed up, and its user cannot correct it.
+// With the project's files, the user gets a warning instead.
+func (j *job) followContainers(found survey.Survey, services []string) {
+	for _, name := range services {
+		hasContainer := func(h *survey.Facts) bool { return h.HasContainerOn(j.project, name) }
+		actual := lists.Map(lists.Filter(found.ListedHosts(), hasContainer), func(h *survey.Facts) string { return h.Name })
+		misplaced := lists.Filter(actual, func(host string) bool { return !j.project.IsPlacedOn(host, name) })
 
-	if _, err := j.survey(ctx, surveyor.Scope{}); err != nil {
-		return err
-	}
-
-	unnamed := slices.DeleteFunc(slices.Clone(services), placed.IsNamed)
-	var owners []string
-	for _, h := range j.fleet.Hosts {
-		if err := h.ReadVolumes(ctx); err != nil {
-			return cnm.Wrap(h.Name, err)
+		// If each of the service's hosts has a container, the others are leftovers.
+		if len(misplaced) == 0 || len(actual)-len(misplaced) == len(found.HostsOf(j.project, name)) {
+			continue
 		}
-		if dataplan.HasDataOf(placed, &h.Facts, unnamed) {
-			owners = append(owners, h.Name)
+
+		if j.project.HasFiles() {
+			j.WarnOnce("service %q is left as it is on %s, where %s no longer puts it; to move it, run: %s",
+				name, lists.Join(misplaced), j.project.FileName(), j.options.Command("up"))
+		} else {
+			j.project = j.project.WithServiceOn(name, actual...)
 		}
 	}
-
-	if err := j.fleet.UnreachableError(); err != nil {
-		return cnm.Wrap("cannot tell which host has the data of service "+service+"; choose one with --on", err)
-	}
-	if len(owners) > 1 {
-		return project.Invalidf("service %q mounts data of the hosts %s; choose one with --on", service, strings.Join(owners, ", "))
-	}
-	if len(owners) == 1 {
-		j.project = placed.WithUnnamedOn(owners[0])
-	}
-
-	return nil
 }

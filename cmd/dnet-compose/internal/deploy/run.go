@@ -26,10 +26,8 @@ func (j *job) run(ctx context.Context) error {
 		return err
 	}
 
-	if j.project.Partial {
-		if err := j.placeTask(ctx, service, services); err != nil {
-			return err
-		}
+	if err := j.placeTask(ctx, service, services); err != nil {
+		return err
 	}
 
 	request := j.options.RequestFor(services)
@@ -43,7 +41,7 @@ func (j *job) run(ctx context.Context) error {
 		j.project = j.project.WithRunMounts(service, request.RunMounts)
 	}
 
-	found, err := j.survey(ctx, surveyor.Scope{Lock: true, WaitsForLock: true, Cluster: true, Record: true, Images: services, Files: services})
+	found, err := j.survey(ctx, surveyor.Scope{Lock: true, WaitsForLock: true, Cluster: true, Record: true, Data: true, Images: services, Files: services})
 	if err != nil {
 		return err
 	}
@@ -58,6 +56,7 @@ func (j *job) run(ctx context.Context) error {
 		return err
 	}
 
+	request.OneOff = project.Replica{Host: h.Name, Service: service}
 	planned := planner.Run(j.project, found, request, h.Name, service)
 	if err := j.approve(ctx, planned); err != nil {
 		return err

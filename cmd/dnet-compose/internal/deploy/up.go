@@ -62,7 +62,7 @@ func (j *job) planDeployment(ctx context.Context, services []string) (recorder.D
 		return recorder.Deployment{}, nil, err
 	}
 
-	want := surveyor.Scope{Lock: true, Cluster: true, Record: true, Images: services, Files: services, Again: request.Kind == plan.Restore}
+	want := surveyor.Scope{Lock: true, Cluster: true, Record: true, Data: true, Images: services, Files: services, Again: request.Kind == plan.Restore}
 	found, err := j.surveyAndRender(ctx, want, services)
 	if err != nil {
 		return recorder.Deployment{}, nil, err
@@ -167,13 +167,15 @@ func (j *job) start(ctx context.Context) error {
 		services = j.project.WithRestarted(services) // add the dependents that have "restart: true"
 	}
 
-	found, err := j.survey(ctx, surveyor.Scope{Lock: true, Record: true, Files: services})
+	found, err := j.survey(ctx, surveyor.Scope{Lock: true, Record: true, Data: true, Files: services})
 	if err != nil {
 		return err
 	}
 	if _, err := j.checkSelection(found.Record); err != nil {
 		return err
 	}
+
+	j.followContainers(found, services)
 
 	request := j.options.RequestFor(services)
 	planned := planner.Restart(j.project, found, request, verb)

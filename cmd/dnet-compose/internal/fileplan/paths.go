@@ -10,6 +10,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 )
 
@@ -42,7 +43,11 @@ func (p *Planner) CheckPaths(h *survey.Facts, services, moving []string) plan.Pl
 
 			isMissingLocally := p.LocalPaths[path] == survey.Missing || !p.project.HasFiles()
 			belongsToSystem := project.IsSystemPath(path) && !mounted.Below(path, p.project.Directory())
-			if isMissingLocally || belongsToSystem { // a copy from this host is no remedy
+			if mark := p.LocalMarks[path]; mark != nil {
+				p.Refuse("%s lacks %q, which service %q mounts, and this machine has only a superseded copy: project %s has gone on "+
+					"with the copy on %s since %s; move that copy to this path, or to start empty, create the path there",
+					h.Name, path, name, mark.Project, mark.Successor, versions.FormatTime(mark.Time))
+			} else if isMissingLocally || belongsToSystem { // a copy from this host is no remedy
 				p.Refuse("%s lacks %q, which service %q mounts; create it there", h.Name, path, name)
 			} else {
 				lists.AddOnce(&toCopy, path)

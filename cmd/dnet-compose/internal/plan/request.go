@@ -7,6 +7,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/httpapi"
 )
 
@@ -50,8 +51,9 @@ type Request struct {
 	// HasDropIn is true if "docker compose" goes to dnet compose in a directory with a compose.hosts.
 	HasDropIn bool
 
-	// IsOneOff is true in the plan of "run".
+	// IsOneOff is true in the plan of "run". OneOff then has the service and the host of the one-off container.
 	IsOneOff bool
+	OneOff   project.Replica
 }
 
 // IsOnlyDependency reports whether the command names services, but not this one.

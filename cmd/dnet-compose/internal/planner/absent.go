@@ -278,7 +278,7 @@ func (p *planner) checkMoveFromAbsent(absent *absentHost, s types.ServiceConfig)
 
 	writesData := slices.ContainsFunc(s.Volumes, p.project.HoldsHostLocalData)
 	mayLeaveData := slices.Contains(p.LeaveData, s.Name)
-	if !mayLeaveData && p.data.HasDataOnAbsentHost(s.Name) { // the record knows more, and CheckMoves refuses
+	if !mayLeaveData && p.data.HasDataOnAbsentHost(s.Name) { // the record knows more, and CheckData refuses
 		return
 	}
 

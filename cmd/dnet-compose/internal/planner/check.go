@@ -22,7 +22,7 @@ const (
 func (p *planner) checkStart() {
 	p.checkHosts()
 	p.checkUnlistedHosts()
-	p.Include(p.data.CheckMoves())
+	p.Include(p.data.CheckData())
 	p.checkScheduledJobs()
 
 	for _, h := range p.ListedHosts() {
@@ -31,7 +31,6 @@ func (p *planner) checkStart() {
 		p.checkDockerAPI(h, p.Services)
 		p.Include(p.networks.CheckNetworks(h, services))
 		p.Include(p.files.CheckPaths(h, services, p.data.MovingPaths))
-		p.Include(p.data.CheckDataStays(h, services))
 		p.checkRequirements(h, services)
 		p.warnOfExternalLinks(h, services)
 	}

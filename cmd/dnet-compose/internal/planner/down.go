@@ -91,6 +91,7 @@ func Down(p *project.Project, s survey.Survey, r plan.Request, removal Removal) 
 
 	d := &downPlanner{project: p, overrides: planner.Overrides, Survey: s, Request: r, removal: removal}
 	planner.Include(d.planRemoval())
+	planner.Include(planner.data.NoteDataAfterDown(removal.Volumes, d.removesVolume))
 
 	return &planner.Plan
 }
@@ -150,6 +151,14 @@ func (d *downPlanner) askAboutVolumes() {
 	if len(losses) > 0 {
 		d.Ask("This deletes the data of project %s: %s. Go on?", d.project.Name, strings.Join(losses, "; "))
 	}
+}
+
+// removesVolume reports whether the planned removal deletes a named volume of a host.
+func (d *downPlanner) removesVolume(h *survey.Facts, volume string) bool {
+	return slices.ContainsFunc(d.Actions, func(action plan.Action) bool {
+		takeDown, isTakeDown := action.(plan.TakeDown)
+		return isTakeDown && takeDown.Host == h.Name && slices.Contains(takeDown.Volumes, volume)
+	})
 }
 
 // removesWithService reports whether Compose removes a container as a part of one of the command's services.

@@ -122,6 +122,7 @@ func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 // Run plans all that a one-off container of a service needs on a host. Its dependencies start on their own hosts.
 func Run(p *project.Project, s survey.Survey, r plan.Request, host, service string) *plan.Plan {
 	r.IsOneOff = true
+	r.OneOff = project.Replica{Host: host, Service: service}
 	planner := newPlanner(p, s, r)
 	if planner.Include(planner.files.CheckOwners()); planner.Err() != nil {
 		return &planner.Plan
@@ -196,6 +197,7 @@ func Restart(p *project.Project, s survey.Survey, r plan.Request, verb string) *
 		}
 	}
 
+	planner.Include(planner.data.CheckData())
 	planner.files.FreezeRolledBackFiles()
 	planner.planFiles(r.Services)
 	planner.Add(plan.BeginDeployment{})

@@ -11,6 +11,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 )
 
 // planReturnToBridge lists the commands that return the project to Docker's bridge after a failed move. If containers have
@@ -27,7 +28,7 @@ func (p *planner) planReturnToBridge() {
 	}
 	if p.HasDropIn {
 		hostsFile := filepath.Join(p.project.Directory(), p.project.FileName())
-		p.ReturnToBridge = append(p.ReturnToBridge, lists.CommandLine("mv", hostsFile, hostsFile+".off"))
+		p.ReturnToBridge = append(p.ReturnToBridge, lists.CommandLine("mv", hostsFile, hostsFile+".off")+" && "+versions.ForgetCommand(p.project.Name))
 	}
 
 	for _, name := range hosts {

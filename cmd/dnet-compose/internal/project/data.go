@@ -20,9 +20,13 @@ func HoldsData(v types.ServiceVolumeConfig) bool {
 // HoldsHostLocalData reports whether a mount holds data that stays on one host, unlike that of NFS or tmpfs.
 func (p *Project) HoldsHostLocalData(v types.ServiceVolumeConfig) bool {
 	volume := p.Model.Volumes[v.Source] // the zero value, unless v is a named volume
-	remoteOrTemporary := []string{"nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "tmpfs"}
 
-	return HoldsData(v) && !IsHostSetting(v.Source) && !slices.Contains(remoteOrTemporary, volume.DriverOpts["type"])
+	return HoldsData(v) && !IsHostSetting(v.Source) && !IsRemoteOrTemporary(volume.DriverOpts)
+}
+
+// IsRemoteOrTemporary reports whether the options of a volume keep its data off the host's own disk.
+func IsRemoteOrTemporary(options map[string]string) bool {
+	return slices.Contains([]string{"nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "tmpfs"}, options["type"])
 }
 
 // IsHostSetting reports whether a path is a file such as /etc/localtime. Containers only read it, even without ":ro".

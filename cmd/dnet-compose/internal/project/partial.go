@@ -59,3 +59,11 @@ func (p Project) WithUnnamedOn(host string) *Project {
 
 	return &p
 }
+
+// WithServiceOn returns the project with a service on other hosts than compose.hosts gives it.
+func (p Project) WithServiceOn(service string, hosts ...string) *Project {
+	p.HostsByService = maps.Clone(p.HostsByService)
+	p.HostsByService[service] = hosts
+
+	return &p
+}

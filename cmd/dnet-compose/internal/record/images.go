@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
@@ -120,11 +121,20 @@ func updateRecord[T images.Stored](ctx context.Context, blob imageBlob, record *
 	if data != nil { // the record has changed, and err is nil
 		err = blob.write(ctx, data)
 	}
+	if isDiskFull(err) { // without the record, the host's newest container decides the image
+		blob.fleet.WarnOnce("%s: its disk is full, so the choice of images is not recorded", blob.host.Name)
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("%s: write the record of images: %w", blob.host.Name, err)
 	}
 
 	return nil
+}
+
+// isDiskFull reports whether a write has failed for lack of space. Only the text of an agent's error crosses the connection.
+func isDiskFull(err error) bool {
+	return err != nil && (strings.Contains(err.Error(), "no space left on device") || strings.Contains(err.Error(), "disk quota exceeded"))
 }
 
 // ReadImageRecord reads a project's record of images on a host.

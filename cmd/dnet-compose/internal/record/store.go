@@ -189,7 +189,11 @@ func (s *Store) ExplainUnwritable() error {
 
 // Save gives each keeper its part of the record. A host gets the definitions of its own services, whose variables its
 // Docker has anyway. The first keeper also gets those of the services that run on no keeper.
-func (s *Store) Save(ctx context.Context) error {
+func (s *Store) Save(ctx context.Context) error { return s.SaveDespiteFullDisk(ctx, nil) }
+
+// SaveDespiteFullDisk is Save, but only warns if one host's disk is full and another keeper has its part. A full disk is a
+// usual reason to move data off a host.
+func (s *Store) SaveDespiteFullDisk(ctx context.Context, mayBeFull *fleet.Host) error {
 	if !s.IsWritable() {
 		return nil
 	}
@@ -207,6 +211,10 @@ func (s *Store) Save(ctx context.Context) error {
 		})
 		if err == nil {
 			err = h.Link.Agent.WriteBlob(ctx, s.project.Name, versions.PartBlob, part)
+		}
+		if h == mayBeFull && len(s.Keepers) > 1 && isDiskFull(err) {
+			s.WarnOnce("%s: its disk is full, so it keeps an outdated part of the project's record", h.Name)
+			return nil
 		}
 		return cnm.Wrap(h.Name+": store the project's record", err)
 	})

@@ -3,40 +3,78 @@ package recorder
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/dataplan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/record"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// NoteDataBeforeDown records where the data is, while the containers still show that. It leaves no record of a project
-// that dnet compose has not deployed.
-func NoteDataBeforeDown(ctx context.Context, store *record.Store, p *project.Project, found survey.Survey) {
-	if !store.IsWritable() || (store.Record.Outline == nil && len(store.Record.Services) == 0) {
-		return
+// Down keeps the record and the notices during the verb down.
+type Down struct {
+	store   *record.Store
+	fleet   *fleet.Fleet
+	project *project.Project
+	found   survey.Survey
+
+	// copies says where the data was while the containers still showed that.
+	copies versions.Copies
+	// isDeployed is true if dnet compose has deployed the project, under any login.
+	isDeployed bool
+}
+
+// BeginDown records where the data is, before the containers go. It leaves no record of a project that dnet compose has
+// not deployed.
+func BeginDown(ctx context.Context, store *record.Store, f *fleet.Fleet, p *project.Project, found survey.Survey) *Down {
+	isRecorded := store.IsWritable() && (store.Record.Outline != nil || len(store.Record.Services) > 0)
+	hasNotice := slices.ContainsFunc(found.Hosts, func(h *survey.Facts) bool { return len(h.ListNotices(p.Name)) > 0 })
+
+	d := &Down{store: store, fleet: f, project: p, found: found, copies: dataplan.Observe(p, found), isDeployed: isRecorded || hasNotice}
+	if !isRecorded {
+		return d
 	}
 
-	store.Record.Data = dataplan.Observe(p, found)
+	if !store.Record.HasNotices { // the plugin is about to stop relying on the record
+		d.publishNotices(ctx)
+	}
+
+	store.Record.HasNotices = true
+	store.Record.Data = d.copies
 	if store.Record.Outline == nil {
 		store.UpdateOutline()
 	}
 	store.WarnOfFailure(store.Save(ctx))
+
+	return d
 }
 
-// ForgetDeletedVolumes drops the volumes that "down --volumes" has removed from the record.
-func ForgetDeletedVolumes(ctx context.Context, store *record.Store, f *fleet.Fleet, found survey.Survey) error {
-	if !store.IsWritable() || len(store.Record.Data) == 0 {
+// End follows a successful down. It drops the volumes that --volumes has removed from the record, and updates the notices.
+func (d *Down) End(ctx context.Context, hasRemovedVolumes bool) error {
+	if hasRemovedVolumes {
+		errs := fleet.ForEachHost(d.fleet.Hosts, func(_ int, h *fleet.Host) error { return cnm.Wrap(h.Name, h.ReadVolumes(ctx)) })
+		if err := errors.Join(errs...); err != nil {
+			return err
+		}
+	}
+
+	if d.isDeployed {
+		d.publishNotices(ctx)
+	}
+	if !hasRemovedVolumes || !d.store.IsWritable() || len(d.store.Record.Data) == 0 {
 		return nil
 	}
 
-	errs := fleet.ForEachHost(f.Hosts, func(_ int, h *fleet.Host) error { return cnm.Wrap(h.Name, h.ReadVolumes(ctx)) })
-	if err := errors.Join(errs...); err != nil {
-		return err
-	}
-	store.Record.Data = dataplan.ForgetDeletedVolumes(found)
+	d.store.Record.Data = dataplan.ForgetDeletedVolumes(d.found)
 
-	return store.Save(ctx)
+	return d.store.Save(ctx)
+}
+
+func (d *Down) publishNotices(ctx context.Context) {
+	hasContainers := slices.ContainsFunc(d.found.Hosts, func(h *survey.Facts) bool { return len(h.Services(d.project.Name)) > 0 })
+
+	publishNotices(ctx, d.fleet, d.project, hasContainers, dataplan.ListExistingCopies(d.project, d.found, d.copies))
 }

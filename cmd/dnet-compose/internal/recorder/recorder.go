@@ -206,6 +206,7 @@ func (r *Recorder) Begin(ctx context.Context) error {
 
 	if r.Survey.IsComplete {
 		r.record.Data = dataplan.Observe(r.Project, r.Survey)
+		r.publishNotices(ctx)
 	}
 	if r.Request.Kind == plan.Deploy {
 		r.store.UpdateOutline()
@@ -259,7 +260,7 @@ func (r *Recorder) End(ctx context.Context, outcome versions.Outcome) {
 	r.recordCheckout(outcome.Succeeded)
 
 	if r.Survey.IsComplete {
-		r.record.Data = dataplan.Settle(r.Project, r.Survey, r.Request)
+		r.settleData(ctx)
 	}
 	if outcome.Succeeded && r.Request.Kind.ReplacesDefinitions() {
 		maps.DeleteFunc(r.record.Services, func(service string, _ *versions.ServiceVersions) bool { return !r.Project.HasService(service) })

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/dataplan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
@@ -73,8 +75,26 @@ func (m *dataMove) setAside(ctx context.Context, planned dataCopy) error {
 
 	// The message comes first, so that even a killed command has said where the data is.
 	m.Notef("%s: its earlier copy of %s is set aside as %s\n", m.to.Name, planned.data, aside)
+	m.Notef("to bring it back, and set the moved copy aside instead, run: %s\n", m.commandToSwap(planned.target.Path, path))
 
 	return m.to.Link.Agent.SetDataAside(ctx, datamove.Aside{Path: planned.target.Path, To: path})
+}
+
+// commandToSwap returns a command that exchanges two paths on the new host, while the moved services are stopped.
+func (m *dataMove) commandToSwap(live, aside string) string {
+	rename := func(from, to string) string {
+		command := lists.CommandLine("mv", "-T", from, to)
+		if m.to.Storage.Sudo {
+			return "sudo " + command
+		}
+		return command
+	}
+
+	spare := aside + ".swap"
+	swap := strings.Join([]string{rename(live, spare), rename(aside, live), rename(spare, aside)}, " && ")
+	compose := func(verb string) string { return m.Options.Command(append([]string{verb}, m.action.Services...)...) }
+
+	return strings.Join([]string{compose("stop"), survey.CommandOn(&m.to.Facts, swap), compose("start")}, " && ")
 }
 
 // recordBeginning notes the copies that the move is about to create, so that no service starts on what an interrupted
@@ -94,10 +114,11 @@ func (m *dataMove) recordBeginning(ctx context.Context) error {
 		}
 	}
 
-	return m.Store.Save(ctx)
+	return m.Store.SaveDespiteFullDisk(ctx, m.from)
 }
 
-// recordCompletion makes the new host's copies the live ones. The services start there only once all keepers have that.
+// recordCompletion makes the new host's copies the live ones. The services start there only once all keepers have that,
+// except an old host whose disk is full.
 func (m *dataMove) recordCompletion(ctx context.Context) error {
 	if !m.Store.IsWritable() {
 		return nil
@@ -107,9 +128,9 @@ func (m *dataMove) recordCompletion(ctx context.Context) error {
 		m.Store.Record.Data.CompleteMove(describeUse(use, m.from), describeUse(use, m.to))
 	}
 
-	return m.Store.Save(ctx)
+	return m.Store.SaveDespiteFullDisk(ctx, m.from)
 }
 
 func describeUse(use plan.DataUse, h *fleet.Host) versions.Copy {
-	return versions.Copy{Service: use.Service, Location: use.Location, HostID: h.ID, Host: h.Name}
+	return versions.Copy{Service: use.Service, Location: use.Location, IsReadOnly: use.IsReadOnly, HostID: h.ID, Host: h.Name}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
@@ -50,7 +51,7 @@ func (h *Facts) FindVolume(name string) *Volume {
 
 // HasData reports whether a host is known to have a volume or path.
 func (h *Facts) HasData(d project.DataLocation) bool {
-	return h.FindVolume(d.Volume) != nil || h.Paths[d.Path] == Directory || h.Paths[d.Path] == File
+	return h.FindVolume(d.Volume) != nil || h.Paths[d.Path] == Directory || h.Paths[d.Path] == File || h.Storage.Places[d.Path].Exists
 }
 
 // LacksData reports whether a host is known not to have some data.
@@ -59,5 +60,60 @@ func (h *Facts) LacksData(location versions.Location) bool {
 		return h.FindVolume(location.Volume) == nil
 	}
 
-	return h.Paths[location.Path] == Missing
+	if kind := h.Paths[location.Path]; kind != "" {
+		return kind == Missing
+	}
+
+	place, isKnown := h.Storage.Places[location.Path]
+
+	return isKnown && !place.Exists
+}
+
+// PathOf returns the path of some data on a host. It returns "" for a volume that is missing, or that is not a plain directory.
+func (h *Facts) PathOf(location versions.Location) string {
+	if volume := h.FindVolume(location.Volume); volume != nil && volume.Driver == "local" && len(volume.Options) == 0 {
+		return volume.Mountpoint
+	}
+
+	return location.Path
+}
+
+// FindMark returns the mark of a host's superseded copy of some data, or nil.
+func (h *Facts) FindMark(location versions.Location) *datamove.Mark {
+	return h.Storage.Places[h.PathOf(location)].Mark
+}
+
+// ListDataPaths returns the paths on a host at which a project has data, has had data, or is about to get data. hasData is
+// false if there is no such data on any host.
+func (s Survey) ListDataPaths(p *project.Project, h *Facts) (paths []string, hasData bool) {
+	var locations []versions.Location
+	for _, service := range p.Services {
+		for _, v := range service.Volumes {
+			// A task of a second Compose file may read the path to which a service of the first writes.
+			v.ReadOnly = v.ReadOnly && v.Type == types.VolumeTypeBind && !p.Partial
+			if v.Source != "" && p.HoldsHostLocalData(v) {
+				locations = append(locations, p.LocationOf(p.DataLocationOf(v)))
+			}
+		}
+	}
+
+	if s.Record != nil {
+		locations = append(locations, lists.Map(s.Record.Data, func(entry versions.Copy) versions.Location { return entry.Location })...)
+	}
+	paths = lists.Map(locations, h.PathOf)
+
+	for _, c := range h.ContainersOf(p, p.All()...) {
+		for _, m := range c.Mounts {
+			if m.RW && m.Type == types.VolumeTypeBind {
+				paths = append(paths, m.Source)
+			}
+		}
+	}
+
+	return lists.SortUnique(lists.Filter(paths, func(path string) bool { return path != "" })), len(locations) > 0
+}
+
+// ListNotices returns the Docker networks that hold a host's notice about a project.
+func (h *Facts) ListNotices(projectName string) []Network {
+	return lists.Filter(h.Networks, func(n Network) bool { return n.Labels[versions.NoticeLabel] == projectName })
 }

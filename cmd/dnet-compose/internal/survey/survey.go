@@ -25,6 +25,8 @@ type Survey struct {
 	// scanned on the other hosts, or is nil.
 	LocalPaths map[string]PathKind
 	Files      *mounted.Report
+	// LocalMarks has the marks of this machine's own copies of the project's writable paths. An entry may be nil.
+	LocalMarks map[string]*datamove.Mark
 	// ComposeVersion is that of the Docker Compose that runs the steps.
 	ComposeVersion string
 	// IsComplete is true if the survey has read the cluster, and the hosts' volumes and paths.
@@ -69,6 +71,8 @@ type Facts struct {
 	Mounts MountFacts
 	// Data describes the data at the paths that dataplan.ListPathsToDescribe names.
 	Data map[string]datamove.Info
+	// Storage describes the paths of Survey.ListDataPaths. It is empty without an agent of 0.10.0 or later.
+	Storage agent.Storage
 	// Hashes has Compose's checksum of the settings of each service, under EncodeForHash. It is nil unless the command
 	// needs a forecast.
 	Hashes map[string]string

@@ -35,6 +35,8 @@ type Scope struct {
 	Cluster bool
 	// Record reads the project's record.
 	Record bool
+	// Data reads what the checks on data need besides the record: volumes, marks and stamps.
+	Data bool
 	// Images and files list the services whose images and mounted files are compared.
 	Images, Files []string
 	// OwnImages reads the images of the user's own Docker, for --local-images in a checkout.
@@ -125,6 +127,9 @@ func (s *surveyor) readAll(ctx context.Context) error {
 	}
 	if s.store != nil {
 		s.found.Record = s.store.Record
+	}
+	if err := s.readStorage(ctx); err != nil {
+		return err
 	}
 
 	err = fanout.Run(
@@ -235,7 +240,7 @@ func (s *surveyor) readHost(ctx context.Context, h *fleet.Host) error {
 	if s.want.Cluster {
 		reads = append(reads, func() error { return h.ReadSystemFacts(ctx, s.project.Paths()) })
 	}
-	if s.want.Cluster || len(s.want.Files) > 0 {
+	if s.want.Cluster || s.want.Data || len(s.want.Files) > 0 {
 		reads = append(reads, func() error { return h.ReadVolumes(ctx) })
 	}
 	if s.want.Cluster || len(s.want.Images) > 0 {

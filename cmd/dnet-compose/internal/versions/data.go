@@ -24,12 +24,18 @@ const (
 	Superseded State = "superseded"
 	// Unfinished is the target of a move that has not been completed.
 	Unfinished State = "unfinished"
+	// Unconfirmed is a copy that only a guess takes for the live one. No record has this state.
+	Unconfirmed State = "unconfirmed"
 )
 
 // Copy is some data of a service on one host.
 type Copy struct {
 	Service string `json:"service"`
 	Location
+	// Mount is the path at which the service's containers mount the copy, and IsReadOnly says that they only read it.
+	// Release 0.9.0 records neither.
+	Mount      string `json:"mount,omitempty"`
+	IsReadOnly bool   `json:"read_only,omitempty"`
 	// HostID is the ID of the host's dnet, which a reinstallation changes. Host is its name in compose.hosts.
 	HostID string `json:"host_id"`
 	Host   string `json:"host"`

@@ -99,6 +99,9 @@ func (r *Record) addDiverged(other *Record) {
 	for _, known := range other.Data {
 		r.Data.AddIfNewer(known)
 	}
+	for key, stamp := range other.Stamps {
+		r.SetStamp(key, max(r.Stamps[key], stamp))
+	}
 }
 
 // completeFrom copies the definitions that the record lacks from another.

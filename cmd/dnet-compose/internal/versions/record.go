@@ -59,6 +59,10 @@ type Record struct {
 	Pending *PendingDeployment `json:"rollout,omitempty"`
 
 	Data Copies `json:"data,omitempty"`
+	// Stamps has, by StampKey, the last stamp that each host with live data has stored.
+	Stamps map[string]int64 `json:"stamps,omitempty"`
+	// HasNotices is true if the command that has written the record also keeps the hosts' notices; see Notice.
+	HasNotices bool `json:"notices,omitempty"`
 
 	// HasDiverged is true if the record was merged from parts of which none had all changes of the others.
 	HasDiverged bool `json:"-"`

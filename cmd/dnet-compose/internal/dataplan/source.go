@@ -1,0 +1,146 @@
+package dataplan
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
+)
+
+// This file follows a mount whose source has another name than its live copy: the project's directory has moved, another
+// checkout deploys it, or the Compose file names another volume or path.
+
+// dataMount is a writable mount that a container is about to get.
+type dataMount struct {
+	source versions.Location
+	target string
+}
+
+// checkSources refuses to give a service another volume or path in the place of the one with its data.
+func (p *Planner) checkSources(s types.ServiceConfig) {
+	if p.keepsContainers(s.Name) {
+		p.checkMounts(s, p.listContainerMounts(s))
+	} else {
+		p.checkMounts(s, p.listDeclaredMounts(s))
+	}
+}
+
+// checkMounts compares some mounts of a service with the copies to which it has written.
+func (p *Planner) checkMounts(s types.ServiceConfig, mounts []dataMount) {
+	known := p.listNamedCopies(s)
+
+	for _, mount := range mounts {
+		hasOwnCopy := slices.ContainsFunc(known, func(entry versions.Copy) bool { return entry.Location == mount.source })
+
+		for _, entry := range known {
+			isReplaced := entry.Mount == mount.target || (!hasOwnCopy && p.isDropped(s, entry))
+			awaitsItsHost := hasOwnCopy && p.FindByID(entry.HostID) == nil // the other replicas have changed already
+			if entry.Location != mount.source && isReplaced && !awaitsItsHost {
+				p.checkReplacedCopy(s.Name, entry, mount.source)
+			}
+		}
+	}
+}
+
+// listDeclaredMounts returns the writable data mounts that the Compose file gives a service.
+func (p *Planner) listDeclaredMounts(s types.ServiceConfig) []dataMount {
+	return lists.Map(lists.Filter(p.project.ListDataMounts(s), project.HoldsData), func(v types.ServiceVolumeConfig) dataMount {
+		return dataMount{source: p.project.LocationOf(p.project.DataLocationOf(v)), target: filepath.Clean(v.Target)}
+	})
+}
+
+// listContainerMounts returns the writable data mounts of a service's containers, on the hosts where it is placed.
+func (p *Planner) listContainerMounts(s types.ServiceConfig) []dataMount {
+	mounted := lists.FlatMap(p.reachableHostsOf(s.Name), func(h *survey.Facts) []versions.Copy {
+		return listMountedCopies(p.project, h, s.Name)
+	})
+
+	return lists.Map(lists.Filter(mounted, p.isNamedLocalData), func(entry versions.Copy) dataMount {
+		return dataMount{source: entry.Location, target: entry.Mount}
+	})
+}
+
+// listNamedCopies returns the live copies to which a service has written, whether or not it still mounts them.
+func (p *Planner) listNamedCopies(s types.ServiceConfig) []versions.Copy {
+	known := lists.Filter(p.copies, func(entry versions.Copy) bool { return entry.Service == s.Name && entry.State == versions.Live })
+
+	for _, h := range p.Hosts {
+		if h.HasContainerOn(p.project, s.Name) && !p.createsNoContainer() {
+			known = append(known, p.guessCopies(h, s)...)
+		}
+	}
+
+	return lists.Filter(known, p.isNamedLocalData)
+}
+
+// isNamedLocalData reports whether a copy is a writable path or named volume on its host's own disk.
+func (p *Planner) isNamedLocalData(entry versions.Copy) bool {
+	if entry.IsReadOnly || entry.Target != "" || survey.AnonymousName.MatchString(entry.Volume) {
+		return false
+	}
+
+	h := p.FindByID(entry.HostID)
+
+	return h == nil || h.FindVolume(entry.Volume) == nil || !project.IsRemoteOrTemporary(h.FindVolume(entry.Volume).Options)
+}
+
+// isDropped reports whether the Compose file has neither the source nor the target of a copy any more. A new mount may
+// then be meant in its place.
+func (p *Planner) isDropped(s types.ServiceConfig, entry versions.Copy) bool {
+	if len(s.VolumesFrom) > 0 || p.keepsContainers(s.Name) { // the service's own mounts do not tell
+		return false
+	}
+
+	// Release 0.9.0 records no targets, and keeps the entries of mounts that were removed long ago.
+	if entry.Mount == "" && p.HasContainerAnywhere(p.project, s.Name) {
+		return false
+	}
+
+	return !slices.ContainsFunc(s.Volumes, func(v types.ServiceVolumeConfig) bool {
+		return p.project.LocationOf(p.project.DataLocationOf(v)) == entry.Location || filepath.Clean(v.Target) == entry.Mount
+	})
+}
+
+// checkReplacedCopy refuses to mount next in the place of a live copy, unless the data has gone there, or is deleted.
+func (p *Planner) checkReplacedCopy(service string, live versions.Copy, next versions.Location) {
+	h := p.FindByID(live.HostID)
+
+	switch {
+	case h != nil && hasFollowed(h, live.Location, next):
+		return
+	case h != nil && h.LacksData(live.Location) && !h.UsesData(p.project, dataLocation(live.Location)):
+		p.warnOfDeletedCopy(service, live)
+		return
+	}
+
+	remedy := "check its volumes, or copy the data on that host and remove the original"
+	if next.Path != "" && live.Path != "" {
+		remedy = fmt.Sprintf("check its volumes, the directory of this command and the line \"project: directory\" in %s, "+
+			"or stop the service and move the data on that host", p.project.FileName())
+	}
+
+	p.MovingPaths = append(p.MovingPaths, next.Path) // a copy of this machine's files is no remedy
+	p.Refuse("service %q has its data in %s on %s, and would get %s instead; %s\nto start without that data, run: %s",
+		service, describeCopy(live), live.Host, describeCopy(versions.Copy{Location: next}), remedy, p.UpCommand("--leave-data", service))
+}
+
+// hasFollowed reports whether a host has the data of one location at another: the user has moved it, or both paths lead to
+// the same directory.
+func hasFollowed(h *survey.Facts, former, next versions.Location) bool {
+	resolved := h.Storage.Places[former.Path].Resolved
+	if resolved != "" && resolved == h.Storage.Places[next.Path].Resolved {
+		return true
+	}
+
+	return h.LacksData(former) && h.HasData(dataLocation(next))
+}
+
+func dataLocation(location versions.Location) project.DataLocation {
+	return project.DataLocation{Path: location.Path, Volume: location.Volume, Target: location.Target}
+}

@@ -1,0 +1,61 @@
+package surveyor
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+)
+
+// readStorage inspects the places of the project's data on all hosts, and compares the hosts' stamps with the record. It
+// does nothing for a command that neither starts nor removes containers.
+func (s *surveyor) readStorage(ctx context.Context) error {
+	if !s.want.Data {
+		return nil
+	}
+
+	ctx, cancel := fleet.WithRequestTimeout(ctx)
+	defer cancel()
+
+	hosts := s.fleet.ListWithUnlistedLocal()
+	errs := fleet.ForEachHost(hosts, func(_ int, h *fleet.Host) error {
+		paths, hasData := s.found.ListDataPaths(s.project, &h.Facts)
+		if !hasData {
+			return nil
+		}
+
+		return h.CallIfAgentKeepsState(func() (err error) {
+			h.Storage, err = h.Link.Agent.InspectStorage(ctx, agent.StorageQuery{Project: s.project.Name, Paths: paths})
+			return err
+		})
+	})
+	if err := cmp.Or(errs...); err != nil {
+		return err
+	}
+
+	for _, h := range hosts {
+		if s.found.Record != nil && h.Storage.State != "" {
+			hasContainer := func(service string) bool { return h.HasContainerOn(s.project, service) }
+			s.found.Record.CompareStamp(h.ID, h.Storage.State, h.Storage.Stamp, hasContainer)
+		}
+	}
+	s.readLocalMarks()
+
+	return nil
+}
+
+// readLocalMarks finds the superseded copies among this machine's own writable paths.
+func (s *surveyor) readLocalMarks() {
+	s.found.LocalMarks = map[string]*datamove.Mark{}
+
+	for _, path := range s.project.WritablePaths() {
+		if local := s.found.LocalHost(); local != nil {
+			s.found.LocalMarks[path] = local.Storage.Places[path].Mark
+		} else if s.project.HasFiles() { // a checkout may be a former project directory
+			own := s.project.LocalPath(path)
+			s.found.LocalMarks[path] = datamove.Inspect([]string{own})[own].Mark
+		}
+	}
+}
