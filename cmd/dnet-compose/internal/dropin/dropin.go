@@ -58,7 +58,7 @@ func Run(ctx context.Context, args []string, deploy Deploy) int {
 	line := parseCommandLine(words, isPlugin)
 	verdict := verdict{keepsSession: true}
 	if os.Getenv(setup.ComposeBypass) == "" && line.concernsProject() && line.isForLocalDocker(ctx, session) {
-		verdict = decide(line.verb, gatherFacts(ctx, line, session))
+		verdict = decide(line.verb, gatherFacts(ctx, line, session, localSources()))
 	}
 
 	var err error

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 )
 
 func check(t *testing.T, err error) {
@@ -73,6 +75,8 @@ func TestWhoRunsACommand(t *testing.T) {
 	current := filepath.Join(t.TempDir(), "current")
 	check(t, os.Symlink(releases, current))
 
+	inUse := []versions.Notice{{Directory: "/other", HasContainers: true}}
+
 	// want has the results for up and for ps.
 	for name, test := range map[string]struct {
 		facts
@@ -81,13 +85,14 @@ func TestWhoRunsACommand(t *testing.T) {
 		"deployed from here":       {facts{directory: here, hasHostsFile: true, deployedFrom: []string{"/other", here}}, "dnet dnet"},
 		"through a link":           {facts{directory: current, hasHostsFile: true, deployedFrom: []string{releases}}, "dnet dnet"},
 		"from any checkout":        {facts{directory: "/clone", hasHostsFile: true, hostDirectory: here, deployedFrom: []string{here}}, "dnet dnet"},
-		"by its name alone":        {facts{deployedFrom: []string{here}}, "dnet dnet"},
+		"by its name alone":        {facts{deployedFrom: []string{here}, notices: inUse}, "dnet dnet"},
+		"removed, by its name":     {facts{deployedFrom: []string{here}}, "docker docker"},
 		"under with":               {facts{directory: here, hasHostsFile: true, isSessionProject: true}, "dnet dnet"},
 		"not deployed yet":         {facts{directory: here, hasHostsFile: true}, "docker docker"},
 		"another project":          {facts{directory: here, doubt: "the daemon is down"}, "docker docker"},
 		"back on one host":         {facts{directory: here, deployedFrom: []string{here}}, "docker docker"},
-		"from another directory":   {facts{directory: here, hasHostsFile: true, deployedFrom: []string{"/other"}}, "refused warned"},
-		"a copy without the hosts": {facts{directory: here, deployedFrom: []string{"/other"}}, "refused warned"},
+		"from another directory":   {facts{directory: here, hasHostsFile: true, deployedFrom: []string{"/other"}, notices: inUse}, "refused warned"},
+		"a copy without the hosts": {facts{directory: here, deployedFrom: []string{"/other"}, notices: inUse}, "refused warned"},
 		"a copy under with":        {facts{directory: here, isSessionProject: true}, "refused warned"},
 		"in doubt":                 {facts{directory: here, hasHostsFile: true, doubt: "the daemon is down"}, "refused warned"},
 	} {
