@@ -36,10 +36,12 @@ type history struct {
 	t        testing.TB
 	site     Site
 	operator Operator
-	random   *rand.Rand
-	tally    Tally
-	log      []string
-	serial   int
+	// detours is nil unless the operator has them.
+	detours Detours
+	random  *rand.Rand
+	tally   Tally
+	log     []string
+	serial  int
 
 	// files is what the project's files describe, and running what the hosts run. wayBack is what a rollback must end
 	// with, or nil if that is not determined.
@@ -47,6 +49,8 @@ type history struct {
 	wayBack        *release
 	// written is what the first host's files and image have.
 	written release
+	// hasUploads is true while the project has a service with data in its directory.
+	hasUploads bool
 
 	// state has the last observation of each host. off is the host that is off, or empty.
 	state map[string]Host
@@ -58,6 +62,7 @@ type history struct {
 //
 //   - A rollback ends with what ran before the last change.
 //   - The database never starts on older or missing data, unless the command says so.
+//   - A task gets the live copy, and down says where that is if plain Compose would miss it.
 //   - No command that a message prints loses a row.
 func RunHistory(t testing.TB, site Site, operator Operator, seed uint64, events int, tally Tally) {
 	h := &history{t: t, site: site, operator: operator, random: rand.New(rand.NewPCG(seed, 9)), tally: tally, state: map[string]Host{}}
@@ -79,6 +84,9 @@ func RunHistory(t testing.TB, site Site, operator Operator, seed uint64, events 
 		"reinstall":       h.reinstallHome,
 		"lost host":       h.loseHome,
 	}
+	h.detours, _ = operator.(Detours)
+	h.addDetours(choices)
+
 	for range events {
 		names := append(sorted(choices), "move", "move")
 		name := names[h.random.IntN(len(names))]
@@ -121,6 +129,12 @@ func (h *history) write() {
 		h.site.Image(first, Bad, Bad)
 	}
 
+	var uploads, uploadsWord string
+	if h.hasUploads {
+		uploads = "\n  uploads: {image: two, volumes: ['./uploads:/uploads']}"
+		uploadsWord = " uploads"
+	}
+
 	common := fmt.Sprintf("command: %s, restart: always, stop_signal: SIGKILL, "+
 		"healthcheck: {test: '! grep -qsx %s /version', interval: 1s, retries: 3}", command, Bad)
 	h.site.Write(first, "compose.yaml", fmt.Sprintf(`name: %[1]s
@@ -128,10 +142,11 @@ services:
   web: {image: one, environment: {VERSION: '%[3]d'}, volumes: ['./%[6]s:/secret:ro'], %[2]s}
   worker: {image: %[5]s, environment: {VERSION: '%[4]d'}, depends_on: {web: {condition: service_healthy}}, %[2]s}
   db: {image: two, environment: {VERSION: '0'}, volumes: ['data:/data'], %[2]s}
+  backup: {image: two, profiles: [tools], volumes: ['data:/data:ro']}%[7]s
 volumes: {data: {}}
-`, DefaultName, common, h.files.webVersion, h.files.workerVersion, workerImage, Secret))
+`, DefaultName, common, h.files.webVersion, h.files.workerVersion, workerImage, Secret, uploads))
 
-	lines := strings.Replace("host1 web worker\nhost2 web\nhost3 web\n", h.home, h.home+" db", 1)
+	lines := strings.Replace("host1 web worker\nhost2 web"+uploadsWord+"\nhost3 web\n", h.home, h.home+" db", 1)
 	h.site.Write(first, "compose.hosts", lines)
 	h.written = h.files
 }
@@ -172,7 +187,7 @@ func (h *history) checkRunning(after string) {
 	var got, want []string
 	for _, name := range Hosts() {
 		for _, c := range h.state[name].Containers {
-			if c.Service != "db" && c.Started != "" {
+			if c.Service != "db" && c.Service != "uploads" && c.Started != "" {
 				got = append(got, strings.Join([]string{name, c.Service, c.Version, c.Image, c.Secret}, " "))
 			}
 		}

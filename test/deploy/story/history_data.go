@@ -63,7 +63,7 @@ func (h *history) checkData(words []string) {
 	hasChosenCopy := slices.ContainsFunc(words, func(word string) bool { return word == "--leave-data" || strings.HasPrefix(word, "db=") })
 	for name, host := range h.state {
 		hasStarted := name != h.off && slices.ContainsFunc(host.Events, func(e Event) bool { return e.Service == "db" && e.Start })
-		if hasStarted && !hasChosenCopy && h.lastRow != "" && !slices.Contains(strings.Fields(host.Volumes[dataVolume]), h.lastRow) {
+		if hasStarted && !hasChosenCopy && h.lastRow != "" && !h.hasLastRow(name) {
 			h.fatalf("the database starts on %s with %q, without its last row %s", name, host.Volumes[dataVolume], h.lastRow)
 		}
 	}
