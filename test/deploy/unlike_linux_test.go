@@ -23,7 +23,7 @@ func TestUnlikeMachines(t *testing.T) {
 	hosts := newFleet(t, 1)
 	installBuildx(t, hosts[0])
 	server := project{fleet: hosts, t: t, name: "unlike"}
-	server.run("rm -r ./*")
+	server.run("rm -r ./*; chmod 700 .")
 
 	checkOutOn := func(name string, number int, compose string) project {
 		machine := newOutsider(t, hosts, name, number, func(h *host) { h.Docker = true })
