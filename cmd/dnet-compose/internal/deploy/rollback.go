@@ -174,7 +174,7 @@ func (r *rollback) findReasonToStay(service string, isNamed bool) string {
 	case !isNamed && runsAsJob:
 		return isJob + "; if it is meant to keep running, run: " + byName
 	case !isNamed && from.MayHaveConvertedData(to):
-		return "its new version may have converted its data; if it has not, run: " + byName
+		return "its new version may have converted its data; if it has not, run: " + byName + r.project.SuggestPlainData(service)
 	default:
 		return ""
 	}

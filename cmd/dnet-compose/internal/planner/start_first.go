@@ -33,7 +33,7 @@ func (p *planner) updatesStartFirst(service string) bool {
 // writable volume or a port prevents that.
 func (p *planner) checkCanKeepOld(h *survey.Facts, service string) bool {
 	isWritable := func(m survey.Mount) bool {
-		return m.RW && !project.IsSystemPath(m.Source) && m.Type != types.VolumeTypeTmpfs
+		return m.RW && !project.IsSystemPath(m.Source) && m.Type != types.VolumeTypeTmpfs && !p.project.IsPlainData(service, m.Destination)
 	}
 
 	// The file has no such obstacle, but a container may: from a VOLUME in its image, or from its earlier settings.
@@ -63,6 +63,8 @@ func (p *planner) warnOfIgnoredSettings() {
 	for _, name := range p.Services {
 		s := p.project.Services[name]
 		switch wantsStartFirst := p.project.AsksStartFirst(s); {
+		case wantsStartFirst && p.overrides.FindStartFirstObstacle(s) == project.WritableVolume:
+			p.Warn("service %q stops before its new container starts, because it has %s%s", name, project.WritableVolume, p.project.SuggestPlainData(name))
 		case wantsStartFirst && p.overrides.FindStartFirstObstacle(s) != "":
 			p.Warn("service %q stops before its new container starts, because it has %s",
 				name, p.overrides.FindStartFirstObstacle(s))

@@ -118,8 +118,8 @@ func (f File) splitLines() []string {
 	return lines
 }
 
-// formatForRecord returns the file's text as the project's record has it: without the selector lines, and with the name
-// in the directory. Release 0.9.0 would take a selector line for a host, and refuses a variable.
+// formatForRecord returns the file's text as the project's record has it: without the selector lines and OptPlainData, and
+// with the name in the directory. Release 0.9.0 would take a selector line for a host, and refuses the option and a variable.
 func (f *hostsFile) formatForRecord() string {
 	lines := strings.Split(f.source.Text, "\n")
 	for i, line := range f.source.splitLines() {
@@ -127,6 +127,8 @@ func (f *hostsFile) formatForRecord() string {
 			lines[i] = ""
 		} else if directoryLine.MatchString(line) {
 			lines[i] = "project: directory " + f.HostDirectory
+		} else if others, hadPlainData := dropPlainData(line); hadPlainData {
+			lines[i] = others
 		}
 	}
 

@@ -105,13 +105,19 @@ func (f *hostsFile) addOptions(kind, key string, words []string, line int) error
 	allowed := []string{cnm.OptOneInterface, OptLocal}
 	options := &f.networkOptions
 	if kind == "service" {
-		allowed = []string{OptDockerAPI, OptStartFirst, OptRollback, OptPreferLocal, OptDNSRR, OptNamed, OptParallelism + "=N"}
+		allowed = []string{OptDockerAPI, OptStartFirst, OptRollback, OptPreferLocal, OptDNSRR, OptNamed, OptParallelism + "=N", OptPlainData + "=PATH"}
 		options = &f.serviceOptions
 	}
 
 	for _, word := range words {
 		if kind == "service" && strings.HasPrefix(word, OptParallelism) {
 			if err := f.addParallelism(key, word, line); err != nil {
+				return err
+			}
+			continue
+		}
+		if kind == "service" && strings.HasPrefix(word, OptPlainData) {
+			if err := f.addPlainData(key, word, line); err != nil {
 				return err
 			}
 			continue

@@ -143,7 +143,8 @@ func (p *Project) TraitsOf(service string, files *mounted.Report) versions.Trait
 		// The entry is SOURCE:TARGET, or only TARGET.
 		traits.Writable = append(traits.Writable, strings.TrimPrefix(source+":"+path.Clean(v.Target), ":"))
 	}
-	traits.HasData = len(traits.Writable) > 0
+	traits.HasData = len(p.listOtherData(s)) > 0 || len(s.VolumesFrom) > 0
+	traits.HasOnlyPlainData = len(traits.Writable) > 0 && !traits.HasData
 
 	for _, port := range s.Ports {
 		traits.Ports = append(traits.Ports, versions.Port{

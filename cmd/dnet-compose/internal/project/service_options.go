@@ -35,6 +35,8 @@ func (p *Project) checkServiceOptions() (problems []error) {
 		} else if o.option == OptDockerAPI && !slices.ContainsFunc(p.Services[o.key].Volumes, IsDockerSocket) {
 			problems = append(problems, lineError(p.FileName(), o.line,
 				"service %q mounts no docker.sock to replace; if it asks a socket proxy, name that service", o.key))
+		} else {
+			problems = append(problems, p.checkPlainData(o))
 		}
 	}
 	return problems
@@ -125,6 +127,9 @@ func (p *Project) AsksStartFirst(s types.ServiceConfig) bool {
 	return inFile || p.HasServiceOption(s.Name, OptStartFirst)
 }
 
+// WritableVolume is the result of ExplainStopFirst for a service with data.
+const WritableVolume = "a writable volume"
+
 // ExplainStopFirst returns why two containers of a service cannot run side by side, or "". overlays has the keys of the
 // networks that span the hosts.
 func (p *Project) ExplainStopFirst(s types.ServiceConfig, overlays map[string]string) string {
@@ -145,8 +150,8 @@ func (p *Project) ExplainStopFirst(s types.ServiceConfig, overlays map[string]st
 	hasNetworkMode := s.NetworkMode != "" && s.NetworkMode != "none"
 
 	switch {
-	case slices.ContainsFunc(s.Volumes, HoldsData) || len(s.VolumesFrom) > 0:
-		return "a writable volume"
+	case len(p.listOtherData(s)) > 0 || len(s.VolumesFrom) > 0:
+		return WritableVolume
 	case s.ContainerName != "":
 		return "a container_name"
 	case slices.ContainsFunc(networks, hasAddressOn) || s.MacAddress != "":

@@ -163,9 +163,9 @@ func (r *Recorder) findObstacleToAutomaticRollback(service string) string {
 		return "it is a job, and what a job has done cannot be undone"
 	case target != nil && traits.CheckReturn(target.Traits) != nil:
 		return traits.CheckReturn(target.Traits).Error()
-	case traits.HasData || (target != nil && target.HasData):
+	case traits.HasData || (target != nil && traits.MayConvertDataOf(target.Traits)):
 		return "it has data, which a new image, command or environment may convert; if such an update fails, run: " +
-			r.Request.RollbackCommand(service)
+			r.Request.RollbackCommand(service) + r.Project.SuggestPlainData(service)
 	default:
 		return ""
 	}
@@ -189,7 +189,11 @@ func (r *Recorder) findTraits(service string, replicaImages []*images.Image) ver
 	traits := r.Project.TraitsOf(service, r.Survey.Files)
 
 	// A VOLUME of the image holds data too, although the Compose file does not show it.
-	traits.HasData = traits.HasData || (len(replicaImages) > 0 && len(replicaImages[0].Config.Volumes) > 0)
+	if len(replicaImages) > 0 {
+		for target := range replicaImages[0].Config.Volumes {
+			traits.HasData = traits.HasData || !r.Project.IsPlainData(service, target)
+		}
+	}
 
 	return traits
 }

@@ -52,8 +52,11 @@ type Private struct {
 
 // Traits are the facts about a version on which a rollback depends.
 type Traits struct {
-	IsJob   bool `json:"is_job,omitempty"`
-	HasData bool `json:"has_data,omitempty"`
+	IsJob bool `json:"is_job,omitempty"`
+	// HasData is true if the service has data that a version may convert. HasOnlyPlainData is true if it has data, all of which
+	// the user has declared as ordinary files.
+	HasData          bool `json:"has_data,omitempty"`
+	HasOnlyPlainData bool `json:"has_only_plain_data,omitempty"`
 	// Writable describes each mount to which the service can write.
 	Writable []string `json:"writable,omitempty"`
 	Ports    []Port   `json:"ports,omitempty"`
@@ -197,7 +200,13 @@ func (v *Version) MayHaveConvertedData(older *Version) bool {
 	differs := func(key string) bool { return !bytes.Equal(encode(v.Definition[key]), encode(older.Definition[key])) }
 	runsOtherProgram := v.Image != older.Image || differs("command") || differs("entrypoint") || differs("environment")
 
-	return (v.HasData || older.HasData) && runsOtherProgram
+	return v.MayConvertDataOf(older.Traits) && runsOtherProgram
+}
+
+// MayConvertDataOf reports whether a version with these traits may convert data that an older one needs. A declaration of
+// plain data also holds for the versions before it.
+func (t Traits) MayConvertDataOf(older Traits) bool {
+	return t.HasData || (older.HasData && !t.HasOnlyPlainData)
 }
 
 // CheckReturn returns an error if a rollback to older traits would change a writable mount, or open a port wider.
