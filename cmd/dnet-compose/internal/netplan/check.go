@@ -99,7 +99,7 @@ func (p *Planner) markBridgeForReplacement(h *survey.Facts, n survey.Network) {
 }
 
 // checkExternalNetwork checks an external network, if one of the services on a host uses it. The host must have the
-// network. It must not be a bridge where it has to connect hosts, unless compose.hosts marks it as local.
+// network, or the cluster an overlay of that name. It must not be a bridge where it has to connect hosts, unless compose.hosts marks it as local.
 func (p *Planner) checkExternalNetwork(h *survey.Facts, key string, services []string) {
 	if !slices.ContainsFunc(services, func(name string) bool { return project.IsOnNetwork(p.project.Services[name], key) }) {
 		return
@@ -128,6 +128,9 @@ func (p *Planner) checkExternalNetwork(h *survey.Facts, key string, services []s
 	}
 
 	switch existing, exists := h.FindNetwork(name); {
+	case !exists && p.HasExternalOverlay(p.project, key) && p.overrides.Overlays[key] == name:
+		overlay := p.clusterNetwork(name)
+		lists.AddOnce(&p.joins, plan.JoinNetwork{Host: h.Name, Name: name, Internal: overlay.Internal, EnableIPv6: overlay.EnableIPv6})
 	case !exists:
 		p.Refuse("%s lacks the external network %s; run there: %s", h.Name, name, create)
 	case existing.Driver == project.DriverBridge && len(p.project.HostsOnNetwork(key)) > 1 && spansHosts:

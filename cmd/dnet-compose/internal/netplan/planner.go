@@ -20,6 +20,8 @@ type Planner struct {
 
 	// Bridges holds, by host, the networks of Docker's that overlays are to replace.
 	Bridges map[string][]survey.Network
+	// joins gives the hosts the external overlays that they lack.
+	joins []plan.JoinNetwork
 }
 
 // New returns a planner for one command.

@@ -53,9 +53,10 @@ func (p *Planner) PlanNetworks() (beforeRemoval, afterRemoval plan.Plan) {
 		p.checkConversion(key, create)
 		overlapsOldBridge := p.checkSubnets(key, create)
 
-		// The plugin creates a network on demand. That is too late for fixed subnets, policies, links and replaced bridges.
+		// The plugin creates a network on demand. That is too late for fixed subnets, policies, links and replaced bridges,
+		// and an adopted network lacks the options.
 		leftToPlugin := len(requestedSubnets(create)) == 0 && !slices.Contains(neededEarly, create.Name) &&
-			len(p.Bridges) == 0
+			len(p.Bridges) == 0 && !p.overrides.IsAdopted(key)
 		if p.clusterNetwork(create.Name) != nil || leftToPlugin {
 			continue
 		}
@@ -75,6 +76,10 @@ func (p *Planner) PlanNetworks() (beforeRemoval, afterRemoval plan.Plan) {
 	}
 
 	p.planGateways(fixedSubnets)
+	p.warnOfNamesakes()
+	for _, join := range p.joins {
+		p.Add(join)
+	}
 
 	// Add the policies before the project is stopped, so that a failure does no harm. But policies need their networks,
 	// so they come last if one of those has to wait for the removal of a bridge.

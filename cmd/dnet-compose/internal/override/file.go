@@ -25,7 +25,12 @@ func (a added[T]) MarshalYAML() (any, error) { return a.value, nil }
 type override struct {
 	Name     string                     `yaml:"name,omitempty"`
 	Services map[string]serviceOverride `yaml:"services"`
-	Networks map[string]networkOverride `yaml:"networks,omitempty"`
+	Networks map[string]yaml.Marshaler  `yaml:"networks,omitempty"`
+}
+
+type externalNetwork struct {
+	Name     string `yaml:"name"`
+	External bool   `yaml:"external"`
 }
 
 type networkOverride struct {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
@@ -21,6 +22,8 @@ type Set struct {
 	Overlays map[string]string
 	// keptBalancers lists, by Compose service, the dnet services that earlier deployments have created. They stay until down.
 	keptBalancers map[string]keptBalancer
+	// adopted has the keys of the project's overlays that something else has created in a host's Docker, by host.
+	adopted map[string][]string
 	// mountLabels holds the values of LabelMounts.
 	mountLabels map[project.Replica]string
 	// isForOneOff leaves the names of OptNamed out.
@@ -37,6 +40,7 @@ type Set struct {
 func NewSet(p *project.Project, s survey.Survey, mountLabels map[project.Replica]string) *Set {
 	set := &Set{project: p, Overlays: findOverlays(p, s), mountLabels: mountLabels, record: s.Record, composeVersion: s.ComposeVersion}
 	set.keptBalancers = set.findKeptBalancers(s)
+	set.adopted = findAdopted(p, s)
 	set.addReservedBalancers(s)
 
 	return set
@@ -47,7 +51,10 @@ func findOverlays(p *project.Project, s survey.Survey) map[string]string {
 	overlays := maps.Clone(p.DeclaredOverlays)
 	for key, n := range p.Model.Networks {
 		for _, h := range s.ListedHosts() {
-			found, _ := h.FindNetwork(n.Name)
+			found, exists := h.FindNetwork(n.Name)
+			if !exists && overlays[key] == "" && slices.Contains(p.HostsOnNetwork(key), h.Name) && s.HasExternalOverlay(p, key) {
+				overlays[key] = n.Name // the plan creates it there
+			}
 			if bool(n.External) && found.OverlayName() != "" && slices.Contains(p.HostsOnNetwork(key), h.Name) {
 				overlays[key] = found.OverlayName()
 			}
@@ -55,6 +62,27 @@ func findOverlays(p *project.Project, s survey.Survey) map[string]string {
 	}
 
 	return overlays
+}
+
+// findAdopted returns the value for Set.adopted. Another project may have joined an overlay on a host before its owner came
+// there. Compose refuses such a network for its labels, unless it is external.
+func findAdopted(p *project.Project, s survey.Survey) map[string][]string {
+	adopted := map[string][]string{}
+	for key, n := range p.Model.Networks {
+		for _, h := range s.ListedHosts() {
+			found, _ := h.FindNetwork(n.Name)
+			if p.ConvertsToOverlay(key) && found.OverlayName() == n.Name && found.Labels[project.LabelProject] != p.Name {
+				adopted[h.Name] = append(adopted[h.Name], key)
+			}
+		}
+	}
+
+	return adopted
+}
+
+// IsAdopted reports whether something else has created one of the project's overlays in the Docker of some host.
+func (o *Set) IsAdopted(key string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(o.adopted)), func(keys []string) bool { return slices.Contains(keys, key) })
 }
 
 // ForOneOff returns the overrides without the names of OptNamed. With such a name, a one-off container would get some of the
@@ -93,14 +121,16 @@ func (o *Set) EncodeNameless(host string) ([]byte, error) {
 // buildOverride returns a host's override. It turns bridge networks into overlays, and scales other hosts' services to
 // zero. An empty projectName is omitted.
 func (o *Set) buildOverride(projectName, host string) override {
-	out := override{Name: projectName, Services: map[string]serviceOverride{}, Networks: map[string]networkOverride{}}
+	out := override{Name: projectName, Services: map[string]serviceOverride{}, Networks: map[string]yaml.Marshaler{}}
 
 	for key := range o.project.Model.Networks {
-		if o.project.ConvertsToOverlay(key) {
+		if slices.Contains(o.adopted[host], key) {
+			out.Networks[key] = project.Replaced[externalNetwork]{Value: externalNetwork{Name: o.project.Model.Networks[key].Name, External: true}}
+		} else if o.project.ConvertsToOverlay(key) {
 			n := networkOverride{Driver: project.DriverPlugin}
 			n.Options.Value = o.project.PluginOptions(key)
 			n.IPAM.Value = map[string]string{"driver": "null"} // dnet assigns the addresses, not Docker
-			out.Networks[key] = n
+			out.Networks[key] = added[networkOverride]{n}
 		}
 	}
 

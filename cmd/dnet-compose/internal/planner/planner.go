@@ -271,6 +271,11 @@ func (p *planner) planSavedOverride() {
 // planNetworksAndPolicies plans the project's networks and its new policies, and removes its bridge networks.
 func (p *planner) planNetworksAndPolicies() {
 	beforeRemoval, afterRemoval := p.networks.PlanNetworks()
+	for _, action := range beforeRemoval.Actions {
+		if join, isJoin := action.(plan.JoinNetwork); isJoin {
+			p.skipsComposeDryRun[join.Host] = true
+		}
+	}
 
 	p.Include(beforeRemoval)
 	p.planBridgeRemovals()

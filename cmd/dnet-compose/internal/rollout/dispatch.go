@@ -44,6 +44,9 @@ func (e *Executor) runPreparation(ctx context.Context, h *fleet.Host, action pla
 	case plan.CreateGateway:
 		e.announce(a)
 		return cnm.Wrap(h.Name+": create network "+cnm.GatewayNetwork, createGateway(ctx, h, a))
+	case plan.JoinNetwork:
+		e.announce(a)
+		return cnm.Wrap(h.Name+": create network "+a.Name, joinNetwork(ctx, h, a))
 	case plan.CreateNetwork:
 		return e.createNetwork(ctx, a)
 	case plan.EndPreferLocal:

@@ -12,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -97,6 +98,28 @@ func createGatewayNetwork(ctx context.Context, h *fleet.Host, ipam survey.IPAM) 
 			"com.docker.network.bridge.enable_ip_masquerade": "true",
 		},
 	})
+	if err != nil {
+		return err
+	}
+
+	return h.Do(ctx, http.MethodPost, "/networks/create", bytes.NewReader(body))
+}
+
+// joinNetwork creates a Docker network that only names an overlay. Once the owner has deleted the overlay, containers then
+// fail to start, instead of getting a new network without the owner's policies.
+func joinNetwork(ctx context.Context, h *fleet.Host, action plan.JoinNetwork) error {
+	type networkCreate struct {
+		Name, Driver         string
+		Internal, EnableIPv6 bool
+		Options              map[string]string
+		IPAM                 struct{ Driver string }
+	}
+
+	create := networkCreate{Name: action.Name, Driver: project.DriverPlugin, Internal: action.Internal, EnableIPv6: action.EnableIPv6}
+	create.Options = map[string]string{"network": action.Name}
+	create.IPAM.Driver = "null" // dnet assigns the addresses, not Docker
+
+	body, err := json.Marshal(create)
 	if err != nil {
 		return err
 	}

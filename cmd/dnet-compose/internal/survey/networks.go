@@ -8,6 +8,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -85,4 +86,14 @@ func (h *Facts) PublishesByPlugin(container Container) bool {
 		n, _ := h.FindNetwork(name)
 		return n.Driver == project.DriverPlugin && (n.OverlayName() == "" || n.Options[cnm.OptOneInterface] != "")
 	})
+}
+
+// HasExternalOverlay reports whether one of a project's external networks is an overlay of the cluster, which any host can join.
+func (s Survey) HasExternalOverlay(p *project.Project, key string) bool {
+	declared := p.Model.Networks[key]
+	isOverlay := slices.ContainsFunc(s.Cluster.Networks, func(n httpapi.Network) bool {
+		return n.Name == declared.Name && n.Type == project.DriverOverlay
+	})
+
+	return isOverlay && bool(declared.External) && !p.HasNetworkOption(key, project.OptLocal)
 }

@@ -1,0 +1,12 @@
+package plan
+
+// JoinNetwork creates the network by which a host's Docker uses an existing overlay of the cluster.
+type JoinNetwork struct {
+	Host, Name           string
+	Internal, EnableIPv6 bool
+}
+
+// Describe implements Action.
+func (a JoinNetwork) Describe() (string, []string) {
+	return a.Host, []string{"join the network " + a.Name}
+}
