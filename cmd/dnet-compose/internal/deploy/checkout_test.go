@@ -208,6 +208,15 @@ func TestDevelopmentDataStaysOnLaptop(t *testing.T) {
 	})
 }
 
+func TestConfigurationWithoutReadOnly(t *testing.T) {
+	withShop(t, func(s *fakeSite) {
+		s.place(`services: {web: {image: app, volumes: ["./token:/token"]}}`, "host1 web")
+		if output := s.fails("up", "add :ro to its mount", "tar -C"); strings.Contains(output, "empty directory") {
+			s.t.Errorf("the advice puts a directory in the place of a file:\n%s", output)
+		}
+	})
+}
+
 func TestRunVolumeFromLaptop(t *testing.T) {
 	withShop(t, func(s *fakeSite) {
 		s.succeeds("up")

@@ -1,6 +1,7 @@
 package fileplan
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -58,25 +59,32 @@ func (p *Planner) planReaderChecks(h *survey.Facts, services []string) {
 // allowReadCommand returns the command after which a deployment lets every user of a container read a path.
 func (p *Planner) allowReadCommand(h *survey.Facts, path string) string {
 	if path == p.project.Directory() { // it does not take its mode from the checkout
-		return survey.CommandOn(h, withSudo(h.Files, lists.CommandLine("chmod", "a+rx", path)))
+		return survey.CommandOn(h, withSudo(loginOn(h), lists.CommandLine("chmod", "a+rx", path)))
 	}
 
 	return lists.CommandLine("chmod", "-R", "a+rX", p.project.LocalPath(path))
 }
 
 // refuseUncopiedData refuses the command because a host lacks writable paths that the checkout has. They usually hold
-// the data of the user's development, so the message first offers to start without them.
+// configuration, or the data of the user's development, so the message offers to copy them last.
 func (p *Planner) refuseUncopiedData(h *survey.Facts, paths []string) {
-	create := withSudo(h.Files, lists.CommandLine(append([]string{"mkdir", "-p"}, paths...)...))
+	text := fmt.Sprintf("%s lacks %s; only read-only mounts in the project's directory are copied", h.Name, summarizePaths(paths))
+	if slices.ContainsFunc(paths, func(path string) bool { return mounted.Below(path, p.project.Directory()) }) {
+		text += "\nif that is configuration, add :ro to its mount"
+	}
 
-	p.Refuse("%s lacks %s; only read-only mounts in the project's directory are copied\n"+
-		"to start with an empty directory, run: %s\nto start with this machine's files, run: %s",
-		h.Name, summarizePaths(paths), survey.CommandOn(h, p.createDirectoryCommand(h)+" && "+create), p.copyCommand(h, paths))
+	// A program that expects a file cannot start with a directory in its place.
+	if directories := lists.Filter(paths, func(path string) bool { return p.LocalPaths[path] != survey.File }); len(directories) > 0 {
+		create := withSudo(loginOn(h), lists.CommandLine(append([]string{"mkdir", "-p"}, directories...)...))
+		text += "\nto start with an empty directory, run: " + survey.CommandOn(h, p.createDirectoryCommand(h)+" && "+create)
+	}
+
+	p.Refuse("%s\nto start with this machine's files, run: %s", text, p.copyCommand(h, paths))
 }
 
 // createDirectoryCommand returns the command with which a host creates the project's directory, unless it exists.
 func (p *Planner) createDirectoryCommand(h *survey.Facts) string {
-	return withSudo(h.Files, lists.CommandLine("mkdir", "-p", "-m", "700", p.project.Directory()))
+	return withSudo(loginOn(h), lists.CommandLine("mkdir", "-p", "-m", "700", p.project.Directory()))
 }
 
 // copyFromCheckoutCommand is copyCommand for a Checkout. The copies belong to the login, or to root.
@@ -95,7 +103,7 @@ func (p *Planner) copyFromCheckoutCommand(to *survey.Facts, paths []string) stri
 		pack := "COPYFILE_DISABLE=1 " + lists.CommandLine(append([]string{"tar", "-C", from, "-cf", "-"}, names...)...)
 		unpack := lists.CommandLine("tar", "-C", directory, "--no-same-owner", "--no-overwrite-dir", "-xpf", "-")
 
-		return pack + " | " + survey.CommandOn(to, prefix+withSudo(to.Files, unpack))
+		return pack + " | " + survey.CommandOn(to, prefix+withSudo(loginOn(to), unpack))
 	}
 
 	var commands []string

@@ -201,21 +201,34 @@ func (p *Planner) warnOfDifferences(h *survey.Facts, services []string) {
 				continue
 			}
 
+			if !p.project.Replicated(name) {
+				if differing := p.listUndeployed(h, root); len(differing) > 0 {
+					p.Warn("%s", describeUndeployed(h, name, differing))
+				}
+				continue
+			}
+
 			if differing := mounted.Differing(p.Files, h.Files, root); len(differing) > 0 {
 				p.Warn("%s has other files for service %q than this host: %s; only read-only mounts in the project's "+
-					"directory are copied. If they are configuration and no data, run: %s",
+					"directory are copied. If they are configuration and no data, add :ro to the mount, or run: %s",
 					h.Name, name, summarizePaths(differing), p.copyCommand(h, []string{root}))
 			}
 		}
 	}
 }
 
-// NoteKeptFiles notes the read-only files of a service that differ on a host, and that the planned changes leave as
+// NoteKeptFiles notes the files of a service that differ on a host, and that the planned changes leave as
 // they are.
 func (p *Planner) NoteKeptFiles(service string) plan.Plan {
 	for _, h := range p.HostsOf(p.project, service) {
 		if h.Files == nil || p.Files == nil { // the local host, or files that were not scanned
 			continue
+		}
+
+		for _, root := range lists.SortedKeys(p.project.MountedPaths(p.project.Services[service])) {
+			if differing := p.listUndeployed(h, root); len(differing) > 0 {
+				p.Note("%s", describeUndeployed(h, service, differing))
+			}
 		}
 
 		changed := map[string]bool{}

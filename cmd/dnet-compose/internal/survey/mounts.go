@@ -17,7 +17,8 @@ func (s Survey) comparedMounts(p *project.Project, h *Facts, services []string) 
 	for _, name := range services {
 		hasContainer := slices.ContainsFunc(s.Hosts, func(other *Facts) bool { return other.HasContainerOn(p, name) })
 		for path, use := range p.MountedPaths(p.Services[name]) {
-			isUncopiedOnReplica := p.Replicated(name) && p.IsPlacedOn(h.Name, name) && !slices.Contains(copied, path)
+			mayDiffer := p.Replicated(name) || len(s.Configuration[path]) > 0
+			isUncopiedOnReplica := mayDiffer && p.IsPlacedOn(h.Name, name) && !slices.Contains(copied, path)
 			mayHoldDataLeftBehind := use.Writable && !hasContainer && !p.IsPlacedOn(h.Name, name)
 			isComparable := mounted.Below(path, p.Directory()) || !project.IsHostSpecificPath(path)
 

@@ -27,6 +27,8 @@ type Survey struct {
 	Files      *mounted.Report
 	// LocalMarks has the marks of this machine's own copies of the project's writable paths. An entry may be nil.
 	LocalMarks map[string]*datamove.Mark
+	// Configuration has the files in the project's writable mounts that may be configuration, by mount and relative to it.
+	Configuration map[string][]string
 	// ComposeVersion is that of the Docker Compose that runs the steps.
 	ComposeVersion string
 	// IsComplete is true if the survey has read the cluster, and the hosts' volumes and paths.
