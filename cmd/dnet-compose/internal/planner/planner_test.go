@@ -118,7 +118,7 @@ func TestWarningsAboutKeys(t *testing.T) {
 	const first = "deploy: {update_config: {order: start-first}}, "
 	for keys, want := range map[string]string{
 		first + `ports: ["80:80"]`:                                 "a create web",
-		first + `volumes: ["./files:/files"]`:                      "because it has a writable volume\nif its data is only files such as uploads",
+		first + `volumes: ["./files:/files"]`:                      "service web: plain-data=/files; a create web",
 		first + "container_name: www":                              "because it has a container_name",
 		first + "ports: [{target: 80, published: 80, mode: host}]": "mode: host",
 		first + "networks: {default: {ipv4_address: 10.0.0.5}}":    "because it has a fixed address",
