@@ -97,7 +97,7 @@ func (c *controller) NewNetworkContext(ctx context.Context, networkType, name, i
 			return nil, err
 		}
 	}
-	rec, err := c.CreateNetwork(ctx, spec.record)
+	rec, err := c.CreateNetwork(cnm.InferringGateways(ctx), spec.record)
 	if err != nil {
 		return nil, published(err)
 	}

@@ -126,6 +126,9 @@ type Plan struct {
 	NoAddresses bool
 	// NoGateway4 and NoGateway6 are true if the IPv4 or IPv6 subnets get a gateway only when the user specifies one.
 	NoGateway4, NoGateway6 bool
+	// Parent is true if the endpoints are on a parent link, where a router usually has each subnet's first address. That
+	// address is then never allocated automatically.
+	Parent bool
 	// Host requests an address for the host itself, stored in Subnet.Host.
 	Host bool
 	// Internal forces the network to be internal, regardless of the user's setting.

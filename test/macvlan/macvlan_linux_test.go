@@ -51,11 +51,9 @@ func TestMacvlanModes(t *testing.T) {
 			a, epA := fixture.Place(t, c, n, "a")
 			_, epB := fixture.Place(t, c, n, "b")
 			wantReach(t, w, a, epA, epB, mode == "bridge")
-			if gateway := epA.Info().Gateway(); gateway != nil {
-				t.Errorf("gateway %s, though none was asked for", gateway)
-			}
-			if routes := w.Picture(t, a.Key()); strings.Contains(routes, "route 0.0.0.0/0") || strings.Contains(routes, "route ::/0") {
-				t.Errorf("a default route:\n%s", routes)
+			routes := w.Picture(t, a.Key())
+			if !strings.Contains(routes, "route 0.0.0.0/0 via 192.0.2.64 ") || !strings.Contains(routes, "route ::/0 via 2001:db8::1:0 ") {
+				t.Errorf("want the first address of each range as the gateway:\n%s", routes)
 			}
 			fixture.Empty(t, c)
 			w.WantAsBefore(t, before)
@@ -112,8 +110,8 @@ func TestMacvlanNetworksOnOneParent(t *testing.T) {
 	if got := epA.Info().Gateway(); !got.Equal(net.ParseIP(fixture.FarIPv4)) || epB.Info().Gateway() != nil {
 		t.Errorf("gateways %s and %s", got, epB.Info().Gateway())
 	}
-	if used := fixture.Must[[]*libnetwork.IpamInfo](t)(ipamOf(plain)); used[0].Gateway != nil {
-		t.Errorf("a gateway was taken: %s", used[0].Gateway)
+	if used := fixture.Must[[]*libnetwork.IpamInfo](t)(ipamOf(plain)); used[0].Gateway.String() != "203.0.113.1/24" {
+		t.Errorf("the inferred gateway is %s", used[0].Gateway)
 	}
 	check := func() {
 		t.Helper()
@@ -166,7 +164,7 @@ func TestMacvlanHostShim(t *testing.T) {
 				t.Errorf("from the host: %v", err)
 			}
 		}
-		fixture.Ping(t, a, netip.MustParseAddr("192.0.2.64"))
+		fixture.Ping(t, a, netip.MustParseAddr("192.0.2.65"))
 		fixture.Ping(t, a, netip.MustParseAddr(fixture.FarIPv4))
 	}
 	check()
@@ -180,7 +178,7 @@ func TestMacvlanHostShim(t *testing.T) {
 	c = w.Open(t) // the host's address is allocated again, and to no container
 	n = fixture.Must[libnetwork.Network](t)(c.NetworkByName("lan"))
 	_, epB := fixture.Place(t, c, n, "b")
-	if got := fixture.Address(epB); got == netip.MustParseAddr("192.0.2.64") || got == fixture.Address(epA) {
+	if got := fixture.Address(epB); got == netip.MustParseAddr("192.0.2.65") || got == fixture.Address(epA) {
 		t.Errorf("address %s is taken", got)
 	}
 	fixture.Empty(t, c)
@@ -256,4 +254,19 @@ func TestMissingFeatureIsNamed(t *testing.T) {
 	if err := ep.Join(sb); !errors.Is(err, cnm.Unsupported) || !strings.Contains(err.Error(), "CONFIG_NET_SCH_TBF") {
 		t.Errorf("a limit: error %v", err)
 	}
+}
+
+// As in the original library, a subnet without a Gateway gets its first address as the gateway.
+func TestGatewayIsInferred(t *testing.T) {
+	kerneltest.NeedFeature(t, kerneltest.FeatureMacvlan)
+	c := fixture.NewWire(t).Open(t)
+	n := fixture.Must[libnetwork.Network](t)(c.NewNetwork("macvlan", "lan", "",
+		libnetwork.NetworkOptionDriverOpts(map[string]string{"parent": "phys0"}),
+		libnetwork.NetworkOptionIpam("default", "", []*libnetwork.IpamConf{{PreferredPool: "192.0.2.0/24"}}, nil, nil)))
+
+	_, ep := fixture.Place(t, c, n, "a")
+	if got := fmt.Sprint(fixture.Address(ep), " via ", ep.Info().Gateway()); got != "192.0.2.2 via 192.0.2.1" {
+		t.Errorf("the container has %s", got)
+	}
+	fixture.Empty(t, c)
 }

@@ -138,7 +138,7 @@ func TestClaimsWithoutRecord(t *testing.T) {
 	web := fixture.Must[libnetwork.Network](t)(a.NewNetwork("macvlan", "web", "", fixture.GlobalOption("192.0.2.0/29")...))
 	there := h.Network(b, "web")
 	var last libnetwork.Endpoint
-	for i := range 6 { // all that there are
+	for i := range 5 { // all but the gateway
 		last = fixture.Must[libnetwork.Endpoint](t)(there.CreateEndpoint(fmt.Sprint("c", i)))
 	}
 	if _, err := web.CreateEndpoint("more"); !errors.Is(err, cnm.Exhausted) {

@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/runtimes/setting"
 	"github.com/docker/libnetwork/internal/util/netconfig"
 )
 
@@ -86,10 +88,29 @@ func (a *app) networkCreateCommand() *cobra.Command {
 		if strings.EqualFold(args[0], httpapi.NoNetwork) {
 			a.warn([]string{"dnet run --network none means no network at all; attach containers to this one with dnet network connect"})
 		}
+		if setting.OnLAN(body.NetworkType) {
+			created, _ := c.Network(ctx, id) // the network exists, so a failure here must not fail the command
+			a.warn(missingGateways(created))
+		}
 		a.printf("%s\n", id)
 		return nil
 	})
 	return cmd
+}
+
+// missingGateways returns a warning for each subnet of a macvlan or ipvlan network that gives containers no default route.
+func missingGateways(n httpapi.Network) (warnings []string) {
+	if n.Internal || setting.OnLink(n.DriverOpts) {
+		return nil
+	}
+
+	for _, subnet := range n.Subnets {
+		if router := cnm.RouterAddress(subnet.Pool); router.IsValid() && subnet.Pool.Bits() > 0 && !subnet.Gateway.IsValid() {
+			warnings = append(warnings, fmt.Sprintf("subnet %s has no gateway, so containers get no default route from it; "+
+				"to give them one, re-create the network with the router's address, such as --gateway %s", subnet.Pool, router))
+		}
+	}
+	return warnings
 }
 
 // body validates the flags and returns the request.

@@ -1,11 +1,13 @@
 package foreign
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/runtimes/setting"
 )
 
@@ -20,6 +22,8 @@ type dockerNetwork struct {
 		Config  []dockerSubnet
 	}
 	Options, Labels map[string]string
+	// Status is reported from Docker 29 on.
+	Status *struct{}
 }
 
 type dockerSubnet struct {
@@ -50,6 +54,7 @@ func (n *network) docker(text []byte) error {
 			return err
 		}
 	}
+	n.inferDockerGateways(in)
 	n.enableIPFamilies(in.EnableIPv6)
 	if in.EnableIPv4 != nil && !*in.EnableIPv4 {
 		n.EnableIPv4 = in.EnableIPv4
@@ -68,6 +73,23 @@ func (n *network) docker(text []byte) error {
 		}
 	}
 	return nil
+}
+
+// inferDockerGateways gives each subnet on a parent link the gateway that Docker has chosen for it. Up to version 28, Docker
+// chooses one if the user names none, but does not list it.
+func (n *network) inferDockerGateways(in dockerNetwork) {
+	onParent := setting.OnLAN(in.Driver) && in.Options[optParent] != ""
+	if !onParent || in.Status != nil || cmp.Or(in.IPAM.Driver, cnm.DefaultIPAM) != cnm.DefaultIPAM {
+		return
+	}
+
+	for i := range n.IPAM.Config {
+		s := &n.IPAM.Config[i]
+		gateway := cnm.InferredGateway(s.Subnet, s.IPRange)
+		if !s.Gateway.IsValid() && !slices.Contains(slices.Collect(maps.Values(s.AuxAddresses)), gateway) {
+			s.Gateway = gateway
+		}
+	}
 }
 
 func (n *network) dockerSubnet(in dockerSubnet) error {

@@ -253,8 +253,14 @@ func TestRule(t *testing.T) {
 		{podman(`"routes": [{"destination": "10.9.0.0/16", "gateway": "10.0.0.9"}]`), "imported map[com.docker.network.routes:10.9.0.0/16,10.0.0.9]"},
 		{
 			`{"Name": "a", "Driver": "macvlan", "IPAM": {"Config": [{"Subnet": "10.0.0.0/24"}]}, "Options": {"parent": "eth0", "ipvlan_mode": "l2"}}`,
-			`imported map[parent:eth0] none [network "a": option ipvlan_mode=l2 is not imported`,
+			`imported map[parent:eth0] 10.0.0.1 [network "a": option ipvlan_mode=l2 is not imported`,
 		},
+		{onParent("macvlan", `"IPRange": "10.0.0.64/26"`, "", ""), "imported map[parent:eth0] 10.0.0.64 []"},
+		{onParent("macvlan", `"Gateway": "10.0.0.254"`, "", ""), "imported map[parent:eth0] 10.0.0.254 []"},
+		{onParent("macvlan", `"AuxiliaryAddresses": {"router": "10.0.0.1"}`, "", ""), "imported map[parent:eth0] none []"},
+		{onParent("macvlan", `"IPRange": ""`, "", `"Status": {"IPAM": {}},`), "imported map[parent:eth0] none []"}, // Docker 29
+		{onParent("ipvlan", `"IPRange": ""`, "", ""), "imported map[parent:eth0] 10.0.0.1 []"},
+		{onParent("ipvlan", `"IPRange": ""`, `"ipvlan_mode": "l3",`, ""), "imported map[ipvlan_mode:l3 parent:eth0] none []"},
 	} {
 		var all Networks
 		err := all.Read("here", []byte(c[0]))
@@ -290,4 +296,11 @@ func TestStaticIPAM(t *testing.T) {
 			t.Errorf("%s: got %q, %v", members, all.Notes, err)
 		}
 	}
+}
+
+// onParent returns Docker's description of a network on eth0. The last three arguments are added to its subnet, to its
+// options and to the network itself.
+func onParent(driver, subnet, options, network string) string {
+	return fmt.Sprintf(`{%s "Name": "a", "Driver": %q, "IPAM": {"Config": [{"Subnet": "10.0.0.0/24", %s}]}, "Options": {%s "parent": "eth0"}}`,
+		network, driver, subnet, options)
 }

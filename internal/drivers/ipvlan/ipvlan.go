@@ -57,7 +57,7 @@ func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 			return cnm.Plan{}, cnm.E("", cnm.Invalid, fmt.Errorf("gateway %s: mode %s: %w", conf.Gateway, o.mode, parentlink.ErrNoGateway))
 		}
 	}
-	plan := cnm.Plan{NoGateway4: true, NoGateway6: true, Internal: o.Own, Spans: true}
+	plan := cnm.Plan{NoGateway4: true, NoGateway6: true, Parent: !o.Own, Internal: o.Own, Spans: true}
 	if !o.routed() {
 		plan.Segment = o.Segment(true)
 	}

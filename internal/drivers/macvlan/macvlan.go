@@ -50,7 +50,9 @@ func parse(n *cnm.Network) (network, error) {
 func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 	o, err := parse(n)
 	segment := o.Segment(o.mode == netstate.ModePassthru)
-	return cnm.Plan{NoGateway4: true, NoGateway6: true, Internal: o.Own, Spans: true, Host: o.shim, Segment: segment}, err
+	return cnm.Plan{
+		NoGateway4: true, NoGateway6: true, Parent: !o.Own, Internal: o.Own, Spans: true, Host: o.shim, Segment: segment,
+	}, err
 }
 
 // Network implements cnm.Driver. It returns the desired state of the network's parent link and, with the host_shim

@@ -124,7 +124,7 @@ func TestNetworkOptions(t *testing.T) {
 
 func TestPlan(t *testing.T) {
 	for option, want := range map[string]cnm.Plan{
-		"parent=eth0":                     {NoGateway4: true, NoGateway6: true, Spans: true, Segment: cnm.Segment{Link: "eth0"}},
+		"parent=eth0":                     {NoGateway4: true, NoGateway6: true, Parent: true, Spans: true, Segment: cnm.Segment{Link: "eth0"}},
 		prefix + "macvlan.host_shim=true": {NoGateway4: true, NoGateway6: true, Spans: true, Internal: true, Host: true},
 	} {
 		if got, err := macvlan.New().Plan(network(option)); err != nil || got != want {

@@ -303,7 +303,7 @@ func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, c *cnm.Change, n 
 		return f.leaseAddress(ctx, u, f.Core.View().With(c), lender, plan.Segment, n, ep)
 	}
 
-	a := &allocator{f: f, undo: u, change: c, network: n, manager: manager, plugin: plugin != nil}
+	a := &allocator{f: f, undo: u, change: c, network: n, manager: manager, plugin: plugin != nil, plan: plan}
 	if f.Drivers.Shared(n) {
 		// In a cluster, a freed address is held back. These two tell the allocator which ones ep may reuse: those of an
 		// endpoint with the same policy permissions (rights), or of the container that it recreates (holder).

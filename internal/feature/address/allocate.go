@@ -273,7 +273,9 @@ func (a *allocator) gateway(ctx context.Context, conf cnm.PoolConfig, pool cnm.P
 	}
 	none := (pool.Prefix.Addr().Is4() && a.plan.NoGateway4) || (pool.Prefix.Addr().Is6() && a.plan.NoGateway6)
 	if none && !conf.Gateway.IsValid() {
-		return netip.Prefix{}, nil
+		if conf.Gateway = a.inferGateway(ctx, conf, pool); !conf.Gateway.IsValid() {
+			return netip.Prefix{}, nil
+		}
 	}
 	allocated, err := a.address(ctx, cnm.AddressRequest{
 		PoolID: pool.ID, Address: conf.Gateway, Gateway: true, Options: a.network.IPAM.Options,
@@ -284,29 +286,60 @@ func (a *allocator) gateway(ctx context.Context, conf cnm.PoolConfig, pool cnm.P
 	return allocated.Prefix, nil
 }
 
+// inferGateway returns the gateway for a subnet on a LAN whose creator has named none, or the zero Addr. Only the legacy
+// API asks for one.
+func (a *allocator) inferGateway(ctx context.Context, conf cnm.PoolConfig, pool cnm.Pool) netip.Addr {
+	isSwitched := a.plan.Parent && a.plan.Segment != cnm.Segment{} // ipvlan's L3 modes have no segment, and no gateway
+	hasOwnAddresses := !a.network.InLAN() && pool.Prefix.Bits() > 0
+	if !cnm.InfersGateways(ctx) || !isSwitched || !hasOwnAddresses {
+		return netip.Addr{}
+	}
+
+	gateway := cnm.InferredGateway(pool.Prefix, conf.SubPool)
+	if slices.Contains(slices.Collect(maps.Values(conf.Aux)), gateway) {
+		return netip.Addr{}
+	}
+	return gateway
+}
+
 // address requests one address.
 func (a *allocator) address(ctx context.Context, request cnm.AddressRequest) (cnm.Address, error) {
-	allocated, err := a.skipFloating(ctx, request, nil)
+	allocated, err := a.requestUsable(ctx, request, nil)
 	if err != nil || !allocated.Prefix.IsValid() || allocated.Prefix.Addr().IsUnspecified() { // none was allocated
 		return allocated, err
 	}
 	return allocated, a.ensureRelease(ctx, &cnm.Message{IPAM: a.network.IPAM.Driver, Pool: request.PoolID, Address: allocated.Prefix.Addr()})
 }
 
-// skipFloating requests an address from IPAM, which knows no floating addresses. If IPAM picks one, that stays allocated
-// while the request is repeated. The "skipped" parameter lists those addresses.
-func (a *allocator) skipFloating(ctx context.Context, request cnm.AddressRequest, skipped []netip.Addr) (cnm.Address, error) {
+// requestUsable requests an address from IPAM, which knows neither floating addresses nor the router on a parent link. If
+// IPAM picks such an address, that stays allocated while the request is repeated. The "skipped" parameter lists those
+// addresses.
+func (a *allocator) requestUsable(ctx context.Context, request cnm.AddressRequest, skipped []netip.Addr) (cnm.Address, error) {
 	allocated, err := a.manager.RequestAddress(ctx, request)
-	address := allocated.Prefix.Addr()
-	if err != nil || request.Address.IsValid() || !a.isFloating(address) {
+	if err != nil || request.Address.IsValid() {
 		return allocated, err
 	}
-	if slices.Contains(skipped, address) {
-		return cnm.Address{}, cnm.E("", cnm.Exists, fmt.Errorf("address %q: is a floating address, and the IPAM driver offers no other", address))
+
+	address := allocated.Prefix.Addr()
+	var reason string
+	switch {
+	case a.isFloating(address):
+		reason = "is a floating address"
+	case a.plan.Parent && address.IsValid() && address == cnm.RouterAddress(allocated.Prefix):
+		reason = "is left to the router on the parent link, unless it is asked for"
+	default:
+		return allocated, nil
 	}
-	next, err := a.skipFloating(ctx, request, append(skipped, address))
+	if slices.Contains(skipped, address) {
+		return cnm.Address{}, cnm.E("", cnm.Exists, fmt.Errorf("address %q: %s, and the IPAM driver offers no other", address, reason))
+	}
+
+	next, err := a.requestUsable(ctx, request, append(skipped, address))
 	if releaseErr := a.manager.ReleaseAddress(context.WithoutCancel(ctx), request.PoolID, address); releaseErr != nil {
-		a.f.Log.Warn("a floating address stays allocated in its pool", "address", address, "error", releaseErr)
+		a.f.Log.Warn("a skipped address stays allocated in its pool", "address", address, "error", releaseErr)
+	}
+	if errors.Is(err, cnm.Exhausted) {
+		err = fmt.Errorf("%w; address %q %s", err, address, reason)
 	}
 	return next, err
 }

@@ -84,9 +84,26 @@ func (f *Feature) Use(n *cnm.Network, remotes map[string]*cnm.RemoteEndpoint) ([
 			}
 			use.Available, use.Known = status.Available, true
 		}
+		if use.Available > 0 && use.Available < math.MaxUint64 && f.skipsRouter(n, use) {
+			use.Available--
+		}
 		out = append(out, use)
 	}
 	return out, nil
+}
+
+// skipsRouter reports whether IPAM counts a subnet's first address as available, although it is left to the router on the
+// parent link.
+func (f *Feature) skipsRouter(n *cnm.Network, u SubnetUse) bool {
+	driver, isBuiltin := f.Drivers.Drivers[n.Driver]
+	if !isBuiltin {
+		return false
+	}
+
+	plan, _ := driver.Plan(n) // the options were checked when the network was created
+	router := cnm.RouterAddress(u.Pool)
+	isHeld := slices.ContainsFunc(u.Holders, func(h Holder) bool { return h.Address == router })
+	return plan.Parent && !isHeld && cmp.Or(u.Range, u.Pool).Contains(router)
 }
 
 // unused counts the addresses of a subnet's range that neither its holders nor so many others have.

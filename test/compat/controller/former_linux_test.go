@@ -13,6 +13,7 @@ import (
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/bolt"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 )
 
@@ -61,13 +62,13 @@ func formerRecords(t *testing.T) map[string]string {
 	}
 }
 
-// TestFormerNetworks are taken over from the records and the links of a library of 2021, once.
-func TestFormerNetworks(t *testing.T) {
-	s := fixture.NewScratch(t)
-	path := filepath.Join(s.Data, "network/files/local-kv.db")
+// storeFormer writes records into the database of a library of 2021.
+func storeFormer(t *testing.T, dataDir string, records map[string]string) {
+	t.Helper()
+	path := filepath.Join(dataDir, "network/files/local-kv.db")
 	store := fixture.Must[*bolt.Store](t)(bolt.Open(path, bolt.Options{}))
 	if err := store.Update(context.Background(), func(tx cnm.Tx) error {
-		for key, value := range formerRecords(t) {
+		for key, value := range records {
 			if err := tx.Put(key, []byte("\x07\x00\x00\x00\x00\x00\x00\x00"+value)); err != nil {
 				return err
 			}
@@ -79,6 +80,30 @@ func TestFormerNetworks(t *testing.T) {
 	if err := store.Close(); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// The original stores no gateway in the user's request if it has inferred one.
+func TestFormerMacvlanKeepsItsGateway(t *testing.T) {
+	kerneltest.NeedFeature(t, kerneltest.FeatureMacvlan)
+	s := fixture.NewScratch(t)
+	id := strings.Repeat("a", 64)
+	storeFormer(t, s.Data, map[string]string{"docker/network/v1.0/network/" + id + "/": `{
+		"id": "` + id + `", "name": "lan", "networkType": "macvlan", "scope": "local", "ipamType": "default", "persist": true,
+		"generic": {"com.docker.network.generic": {"parent": "uplink0"}},
+		"ipamV4Config": "[{\"PreferredPool\":\"10.71.0.0/24\"}]",
+		"ipamV4Info": "[{\"IPAMData\":\"{\\\"Pool\\\":\\\"10.71.0.0/24\\\",\\\"Gateway\\\":\\\"10.71.0.1/24\\\"}\"}]"}`})
+	fixture.Run(t, s.Host, "ip", "link", "add", "uplink0", "type", "bridge")
+
+	lan := fixture.Must[libnetwork.Network](t)(s.Open(t).NetworkByName("lan"))
+	if subnets, _ := lan.Info().IpamInfo(); subnets[0].Gateway.String() != "10.71.0.1/24" {
+		t.Errorf("the gateway is %s", subnets[0].Gateway)
+	}
+}
+
+// TestFormerNetworks are taken over from the records and the links of a library of 2021, once.
+func TestFormerNetworks(t *testing.T) {
+	s := fixture.NewScratch(t)
+	storeFormer(t, s.Data, formerRecords(t))
 	for _, link := range []string{"web0", "br-bbbbbbbbbbbb", "own0"} {
 		fixture.Run(t, s.Host, "ip", "link", "add", link, "type", "bridge")
 	}

@@ -16,8 +16,9 @@ func (s *Server) capabilities(context.Context, *protocol.Empty) (*protocol.Netwo
 	}, nil
 }
 
-// checkGateways tells Docker whether to allocate gateway addresses for a new network. For macvlan and ipvlan networks
-// the answer is no, because they have a gateway only if the user specifies one.
+// checkGateways tells Docker whether to allocate gateway addresses for a new network. A macvlan or ipvlan network
+// needs none. But if it has a parent link, Docker must reserve the first address as the gateway, as its own drivers do up
+// to version 28. Otherwise Docker would give the address of the LAN's router to a container.
 func (s *Server) checkGateways(_ context.Context, r *protocol.GatewayCheckRequest) (*protocol.GatewayCheckReply, error) {
 	if joinsNetwork(r.Options) {
 		return &protocol.GatewayCheckReply{}, nil
@@ -26,7 +27,7 @@ func (s *Server) checkGateways(_ context.Context, r *protocol.GatewayCheckReques
 	if err != nil {
 		return nil, cnm.Wrap("check gateways", err)
 	}
-	skip := n.Driver != driverBridge
+	skip := n.Driver != driverBridge && n.Options[optParent] == ""
 	return &protocol.GatewayCheckReply{SkipIPv4: skip, SkipIPv6: skip}, nil
 }
 

@@ -81,6 +81,7 @@ func TestEachMethod(t *testing.T) {
 		protocol.NetworkCapabilities: {{"", `{"Scope":"local","ConnectivityScope":"local","GwAllocChecker":true}`, ""}},
 		protocol.GatewayCheck: {
 			{`{"Options":{"com.docker.network.generic":{"driver":"macvlan"}}}`, `{"SkipIPv4":true,"SkipIPv6":true}`, ""},
+			{`{"Options":{"com.docker.network.generic":{"driver":"macvlan","parent":"eth0"}}}`, `{"SkipIPv4":false,"SkipIPv6":false}`, ""},
 			{`{}`, `{"SkipIPv4":false,"SkipIPv6":false}`, ""},
 			{`{"Options":{"com.docker.network.generic":{"driver":"host"}}}`, "", `check gateways: option "driver": value "host": want bridge, macvlan, ipvlan`},
 		},
