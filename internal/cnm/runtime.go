@@ -118,6 +118,8 @@ func WantsFullPath(ep *Endpoint, sb *Sandbox) bool {
 const (
 	// LabelCNIContainer holds the container's ID.
 	LabelCNIContainer = "cni.container"
+	// LabelCNIName holds the container's name or host name, if the runtime passes one in CNI_ARGS.
+	LabelCNIName = "cni.name"
 	// LabelPodmanName holds podman's name for a container or a network.
 	LabelPodmanName = "podman.name"
 )

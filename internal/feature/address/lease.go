@@ -1,6 +1,7 @@
 package address
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -18,10 +19,32 @@ import (
 // maxClientID is the maximum length in bytes of a DHCP client ID after its type byte (RFC 2132 section 9.14).
 const maxClientID = 254
 
-// clientID returns an endpoint's DHCP client ID. It depends on the names of the network and the endpoint, so a
-// re-created endpoint gets the same address. A renamed endpoint keeps its original ID.
+// clientNames returns the name in an endpoint's DHCP client ID, and the host name for the server, which may be empty.
+//
+// A runtime's endpoint is named after an ID that changes when the container is recreated, so both are the container's
+// name. If the runtime passes no name, or only one that is derived from the container's ID, the endpoint's name is as stable.
+func clientNames(ep *cnm.Endpoint) (client, host string) {
+	if !ep.Anonymous {
+		return ep.Name, ep.Name
+	}
+
+	id := ep.Labels[cnm.LabelCNIContainer]
+	name := cmp.Or(ep.Labels[cnm.LabelPodmanName], ep.Labels[cnm.LabelCNIName])
+	chosenID, ofContainerd := strings.CutPrefix(id, "default-") // the user of ctr chooses the ID, and has no other name
+	switch {
+	case name == "" && ofContainerd:
+		return ep.Name, cnm.NameOfContainer(chosenID)
+	case name == "", name == cnm.NameOfContainer(chosenID) && name != chosenID:
+		return ep.Name, name
+	}
+	return name, name
+}
+
+// clientID returns an endpoint's DHCP client ID. It depends on the names of the network and the container, so a
+// re-created container gets the same address. A renamed one keeps its original ID.
 func (f *Feature) clientID(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) string {
-	id := strings.Join([]string{n.Name, ep.Name, f.Host}, "/")
+	name, _ := clientNames(ep)
+	id := strings.Join([]string{n.Name, name, f.Host}, "/")
 	if slices.ContainsFunc(v.EndpointsOf(n.ID), func(other *cnm.Endpoint) bool { return other.Lease != nil && other.Lease.ClientID == id }) {
 		id = strings.Join([]string{n.Name, ep.Name, ep.ID}, "/")
 	}
@@ -41,9 +64,7 @@ func (f *Feature) leaseAddress(ctx context.Context, u *undo.Stack, v *cnm.View, 
 		}
 		wanted.Address = netip.PrefixFrom(want, subnet.Bits())
 	}
-	if !ep.Anonymous {
-		wanted.HostName = ep.Name
-	}
+	_, wanted.HostName = clientNames(ep)
 	if !segment.OneMAC {
 		if ep.MAC.IsZero() { // keep the MAC stable, for servers that ignore the client ID
 			sum := sha256.Sum256([]byte(wanted.ClientID))

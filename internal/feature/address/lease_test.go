@@ -248,3 +248,59 @@ func TestRejoin(t *testing.T) {
 		}
 	})
 }
+
+func TestLeasesCarryTheContainersName(t *testing.T) {
+	id := strings.Repeat("0123456789abcdef", 4)
+	for runtime, test := range map[string]struct{ container, label, name, clientID, hostName string }{
+		"podman":                      {id, cnm.LabelPodmanName, "db", "lan/db/here", "db"},
+		"nerdctl":                     {"default-" + id, cnm.LabelCNIName, "mail", "lan/mail/here", "mail"},
+		"nerdctl without a host name": {"default-" + id, cnm.LabelCNIName, id[:12], "lan/ID-eth0/here", id[:12]},
+		"ctr":                         {"default-queue", "", "", "lan/ID-eth0/here", "queue"},
+		"CNI without a name":          {id, "", "", "lan/ID-eth0/here", ""},
+	} {
+		s := newScene()
+		labels := map[string]string{cnm.LabelCNIContainer: test.container, test.label: test.name}
+		first := &cnm.Endpoint{ID: "1", Name: "ID-eth0", NetworkID: "n", Anonymous: true, Labels: labels}
+		s.commit(t, nil, first)
+		if lease := first.Lease; lease.ClientID != test.clientID || lease.HostName != test.hostName {
+			t.Errorf("%s: got client ID %q and host name %q, want %q and %q", runtime, lease.ClientID, lease.HostName, test.clientID, test.hostName)
+		}
+
+		namesake := &cnm.Endpoint{ID: "2", Name: "other-eth0", NetworkID: "n", Anonymous: true, Labels: labels}
+		s.commit(t, nil, namesake)
+		if namesake.Lease.ClientID == first.Lease.ClientID || namesake.MAC == first.MAC {
+			t.Errorf("%s: two containers of one name share the client ID %q or a MAC address", runtime, first.Lease.ClientID)
+		}
+	}
+}
+
+func TestRecreatedContainerKeepsItsLease(t *testing.T) {
+	s := newScene()
+	create := func(id string) *cnm.Endpoint {
+		labels := map[string]string{cnm.LabelCNIContainer: id, cnm.LabelPodmanName: "broker"}
+		ep := &cnm.Endpoint{ID: id, Name: id + "-eth0", NetworkID: "n", Anonymous: true, Labels: labels}
+		s.commit(t, nil, ep)
+		return ep
+	}
+
+	first := create("1")
+	s.commit(t, first, nil)
+	if second := create("2"); second.IPv4 != first.IPv4 || second.MAC != first.MAC {
+		t.Errorf("it had %s and %s, and has %s and %s", first.IPv4, first.MAC, second.IPv4, second.MAC)
+	}
+}
+
+func TestLeaseOfAnEarlierReleaseKeepsItsID(t *testing.T) {
+	s := newScene()
+	lease := &cnm.Lease{ClientID: "lan/1-eth0/here", Address: netip.MustParsePrefix("192.0.2.9/24"), Server: netip.MustParseAddr("192.0.2.2")}
+	ep := &cnm.Endpoint{
+		ID: "1", Name: "1-eth0", NetworkID: "n", Anonymous: true, IPv4: lease.Address, Lease: lease,
+		Labels: map[string]string{cnm.LabelCNIContainer: "1", cnm.LabelPodmanName: "broker"},
+	}
+	s.records.Learn(&cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Is: ep}}})
+
+	renewed, err := s.renewed(t.Context(), s.lender, s.records.View().Network("n"), ep)
+	if err != nil || renewed.ClientID != lease.ClientID || renewed.Address != lease.Address {
+		t.Errorf("the renewal gives %+v: %v", renewed, err)
+	}
+}

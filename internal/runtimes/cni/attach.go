@@ -127,6 +127,9 @@ func (a *attachment) endpointCreate() httpapi.EndpointCreate {
 	options := map[string]string{optInterface: a.ifname}
 	maps.Copy(options, a.limits)
 	labels := map[string]string{labelContainer: a.container, labelInterface: a.ifname}
+	if a.name != "" {
+		labels[cnm.LabelCNIName] = a.name
+	}
 	if a.chained {
 		labels[cnm.LabelFullPath] = "true"
 	}

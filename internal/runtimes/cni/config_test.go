@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // decoded reads a configuration of the latest version, given without its first members.
@@ -79,7 +80,7 @@ func TestAttachments(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := attachment{
-		container: "c1", ifname: "eth0", netns: "/run/netns/c1", mac: "02:00:00:00:00:01", chained: true,
+		container: "c1", ifname: "eth0", netns: "/run/netns/c1", mac: "02:00:00:00:00:01", chained: true, name: "web",
 		ipv4: netip.MustParseAddr("10.0.0.6"), ipv6: netip.MustParseAddr("fd00::6"),
 		ports: []httpapi.PortMapping{
 			{Protocol: "tcp", ContainerPort: 80, HostPort: 8080},
@@ -112,6 +113,23 @@ func TestNamesOfContainerd(t *testing.T) {
 			&request{command: commandAdd, container: c.container, ifname: "eth0", netns: "/run/netns/c1", args: c.args})
 		if err != nil || strings.Join(conf.attachment.aliases, " ") != c.want {
 			t.Errorf("container %q has the aliases %q, want %q: %v", c.container, conf.attachment.aliases, c.want, err)
+		}
+	}
+}
+
+func TestNameFromArgs(t *testing.T) {
+	for args, want := range map[string]string{
+		"":                                       "",
+		"NERDCTL_CNI_DHCP_HOSTNAME=mail":         "mail",
+		"K8S_POD_NAME=web;K8S_POD_NAMESPACE=web": "web",
+	} {
+		conf, err := decodeConfig([]byte(`{"cniVersion": "1.1.0", "name": "blue"}`),
+			&request{command: commandAdd, container: "c1", ifname: "eth0", netns: "/run/netns/c1", args: args})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := conf.attachment.endpointCreate().Labels[cnm.LabelCNIName]; got != want {
+			t.Errorf("%q: the endpoint has the name %q, want %q", args, got, want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package cni
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"net/netip"
@@ -29,6 +30,8 @@ type attachment struct {
 	chained bool
 	// nerdctl is true if the caller is nerdctl, which is recognised by NERDCTL_CNI_DHCP_HOSTNAME in CNI_ARGS.
 	nerdctl bool
+	// name is the container's name or host name from CNI_ARGS; empty if the runtime passes none.
+	name string
 	// dns holds the DNS settings requested for this container.
 	dns types.DNS
 	// aliases are the container's DNS names on the network.
@@ -148,6 +151,7 @@ func (c *configuration) decodeArgs(text string) error {
 		switch key {
 		case "IgnoreUnknown", "K8S_POD_INFRA_CONTAINER_ID", "K8S_POD_UID", "K8S_POD_NAMESPACE":
 		case "K8S_POD_NAME":
+			a.name = strings.TrimSpace(value)
 			a.alias(value)
 			if space := values["K8S_POD_NAMESPACE"]; space != "" && value != "" {
 				a.alias(value + "." + space)
@@ -162,6 +166,7 @@ func (c *configuration) decodeArgs(text string) error {
 			a.mac = value
 		case "NERDCTL_CNI_DHCP_HOSTNAME":
 			a.nerdctl = true
+			a.name = cmp.Or(strings.TrimSpace(value), a.name)
 			a.alias(value)
 		default:
 			if !ignore {
