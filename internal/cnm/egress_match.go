@@ -66,10 +66,11 @@ func EgressOf(v *View, sb *Sandbox) (out Confinement) {
 			continue
 		}
 		labels := LabelsOf(ep, sb)
+		withImage := withImageLabels(labels)
 		for i := range n.Policies {
 			switch p := &n.Policies[i]; {
 			case p.Egress == nil:
-			case !Selected(p.To, withImageLabels(labels)):
+			case !Selected(p.To, withImage):
 				// The policy does not select the container now, but may do so once the runtime reports more about the
 				// container. The runtime reports the labels together with the container's name. If the name is known, a
 				// label selector therefore cannot match later. A selector by name still can, because aliases are

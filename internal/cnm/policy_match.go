@@ -16,10 +16,11 @@ import (
 // policies but none matches yet, the result is one placeholder policy that has Number zero and denies everything.
 func Selecting(n *Network, labels map[string]string) (out []*Policy) {
 	ingress := false
+	withImage := withImageLabels(labels)
 	for i := range n.Policies {
 		p := &n.Policies[i]
 		ingress = ingress || p.Egress == nil
-		if p.Egress == nil && AppliesTo(n, p, labels) {
+		if p.Egress == nil && Selected(p.To, withImage) && AppliesTo(n, p, labels) {
 			out = append(out, p)
 		}
 	}
@@ -58,6 +59,8 @@ type PolicySources struct {
 	Policies []Policy
 	// List maps the number of each policy that has such selectors to the policy that stands for its list.
 	List map[uint32]*Policy
+	// Listed indexes the policies that have an entry in List.
+	Listed PolicyIndex
 	// InUse has the policies that stand for the existing lists.
 	InUse map[*Policy]bool
 }

@@ -118,7 +118,9 @@ func (f *Feature) lock(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.C
 		release()
 	}
 	for id, exclusive := range uses {
-		if n := restricted(id); n != nil && exclusive {
+		old, n := v.Network(id), v.With(c).Network(id)
+		losesLastPolicy := old != nil && n != nil && len(old.Policies) > 0
+		if exclusive && (restricted(id) != nil || losesLastPolicy) {
 			updateSources(v, c, n)
 		}
 	}
@@ -135,8 +137,13 @@ func (f *Feature) check(v, after *cnm.View, c *cnm.Change) error {
 		if err := cmp.Or(f.supports(v, p.Is), checkHosts(v, c, p)); err != nil {
 			return err
 		}
-		for _, ep := range after.EndpointsOf(p.Is.ID) {
-			concerned[ep.SandboxID] = true
+		// The first policy relies on the source check of every container, also of those that it does not select.
+		ids := sandboxesIn(after, p.Is.ID)
+		if p.Was != nil && len(p.Was.Policies) > 0 {
+			ids = reselected(after, c, p)
+		}
+		for _, id := range ids {
+			concerned[id] = true
 		}
 	}
 	for _, p := range c.Endpoints {
@@ -193,23 +200,14 @@ func (f *Feature) supports(v *cnm.View, n *cnm.Network) error {
 // Parts returns the firewall rules that enforce ingress policies on the affected networks and containers.
 func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 	var out []netstate.Part
-	networks, sandboxes := c.NetworkIDs(), c.SandboxIDs()
-	for _, id := range Changed(v, c) {
-		networks = append(networks, id)
-		for _, ep := range v.EndpointsOf(id) {
-			if ep.SandboxID != "" {
-				sandboxes = append(sandboxes, ep.SandboxID)
-			}
-		}
-	}
+	networks := append(c.NetworkIDs(), Changed(v, c)...)
 	slices.Sort(networks)
 	for _, id := range slices.Compact(networks) {
 		if n := v.Network(id); n != nil && len(n.Policies) > 0 {
 			out = append(out, netstate.Part{Owner: n.Owner(), Intents: ofNetwork(v, n)})
 		}
 	}
-	slices.Sort(sandboxes)
-	sandboxes = slices.Compact(sandboxes)
+	sandboxes := plannedSandboxes(v, c)
 	for _, id := range sandboxes {
 		sb := v.Sandbox(id)
 		if sb == nil || !restricts(v, sb) {
@@ -228,8 +226,11 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 			out = append(out, netstate.Part{Owner: sb.Owner(), Intents: intents})
 		}
 	}
-	for _, id := range slices.Concat(relisted(c), c.Duplicated) {
-		parts, err := f.otherSources(v, c, id, sandboxes)
+	for id, isRelisted := range relisted(v, c) {
+		parts, err := f.otherSources(v, c, id, func(ep *cnm.Endpoint) bool {
+			_, isPlanned := slices.BinarySearch(sandboxes, ep.SandboxID)
+			return !isPlanned && isRelisted(ep)
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -238,9 +239,9 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 	return out, nil
 }
 
-// otherSources returns the rules that list a network's containers as sources, except for those that the change covers anyway:
-// the given sandboxes, which are sorted, and the other hosts' containers if package overlay describes them.
-func (f *Feature) otherSources(v *cnm.View, c *cnm.Change, networkID string, covered []string) (out []netstate.Part, _ error) {
+// otherSources returns the rules that list a network's containers as sources. It covers the local endpoints that the callback
+// chooses, and the other hosts' containers unless package overlay describes them.
+func (f *Feature) otherSources(v *cnm.View, c *cnm.Change, networkID string, chosen func(*cnm.Endpoint) bool) (out []netstate.Part, _ error) {
 	n := v.Network(networkID)
 	if n == nil {
 		return nil, nil
@@ -248,7 +249,7 @@ func (f *Feature) otherSources(v *cnm.View, c *cnm.Change, networkID string, cov
 	lister := newLister(v, n)
 	for _, ep := range v.EndpointsOf(networkID) {
 		sb := v.Sandbox(ep.SandboxID)
-		if _, is := slices.BinarySearch(covered, ep.SandboxID); is || sb == nil {
+		if sb == nil || !chosen(ep) {
 			continue
 		}
 		if len(lister.listsOf(duplicates.Local(ep))) == 0 {

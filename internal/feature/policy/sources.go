@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -22,7 +23,7 @@ func sourcesOf(v *cnm.View, n *cnm.Network) *cnm.PolicySources {
 	if s := cnm.SourcesOf(v, n); s != nil {
 		return s
 	}
-	return withUse(v, n, &cnm.PolicySources{NetworkID: n.ID, Policies: n.Policies, List: lists(n)})
+	return deriveSources(v, n)
 }
 
 // lists groups a network's policies by their label and network selectors. The policy with the lowest number stands for a group.
@@ -56,16 +57,25 @@ func selectorsOf(p *cnm.Policy) string {
 	return strings.Join(slices.Compact(all), "")
 }
 
-// withUse returns a copy of a record, with the lists that the containers in v need.
-func withUse(v *cnm.View, n *cnm.Network, s *cnm.PolicySources) *cnm.PolicySources {
-	out := *s
-	out.InUse = make(map[*cnm.Policy]bool)
-	if len(s.List) > 0 {
-		for _, ep := range v.EndpointsOf(n.ID) {
-			maps.Copy(out.InUse, needs(v, n, s, ep))
+// deriveSources returns a network's record, with the lists that the containers in v need.
+func deriveSources(v *cnm.View, n *cnm.Network) *cnm.PolicySources {
+	s := &cnm.PolicySources{NetworkID: n.ID, Policies: n.Policies, List: lists(n), InUse: make(map[*cnm.Policy]bool)}
+	if len(s.List) == 0 {
+		return s
+	}
+
+	var listed []*cnm.Policy
+	for i := range n.Policies {
+		if p := &n.Policies[i]; s.List[p.Number] != nil {
+			listed = append(listed, p)
 		}
 	}
-	return &out
+	s.Listed = cnm.IndexPolicies(listed)
+
+	for _, ep := range v.EndpointsOf(n.ID) {
+		maps.Copy(s.InUse, needs(v, n, s, ep))
+	}
+	return s
 }
 
 // needs returns the lists of the policies that select an endpoint's container.
@@ -74,10 +84,12 @@ func needs(v *cnm.View, n *cnm.Network, s *cnm.PolicySources, ep *cnm.Endpoint) 
 	if sb == nil || ep.NetworkID != n.ID {
 		return nil
 	}
+
 	out := make(map[*cnm.Policy]bool)
-	for _, p := range cnm.Selecting(n, cnm.LabelsOf(ep, sb)) {
-		if list := s.List[p.Number]; list != nil {
-			out[list] = true
+	labels := cnm.LabelsOf(ep, sb)
+	for _, p := range s.Listed.Matching(labels) {
+		if cnm.AppliesTo(n, p, labels) {
+			out[s.List[p.Number]] = true
 		}
 	}
 	return out
@@ -135,27 +147,46 @@ func updateSources(v *cnm.View, c *cnm.Change, n *cnm.Network) {
 	}
 	is := was
 	if !c.Repair || was == nil {
-		is = withUse(v.With(c), n, &cnm.PolicySources{NetworkID: n.ID, Policies: n.Policies, List: lists(n)})
+		is = deriveSources(v.With(c), n)
 	}
 	c.Sources = append(c.Sources, cnm.Pair[cnm.PolicySources]{Was: was, Is: is})
 }
 
-// relisted returns the IDs of the networks in which a change alters which lists are in use.
-func relisted(c *cnm.Change) (ids []string) {
-	numbers := func(s *cnm.PolicySources) []uint32 {
-		var out []uint32
-		for p := range s.InUse {
-			out = append(out, p.Number)
-		}
-		slices.Sort(out)
-		return out
+// changedLists returns the policies that stand for the lists that come into use, go out of use, or get other selectors.
+func changedLists(p cnm.Pair[cnm.PolicySources]) (changed []*cnm.Policy) {
+	if p.Was == nil || p.Was == p.Is {
+		return nil
 	}
-	for _, p := range c.Sources {
-		if p.Was != nil && !slices.Equal(numbers(p.Was), numbers(p.Is)) {
-			ids = append(ids, p.Is.NetworkID)
+
+	old := make(map[uint32]*cnm.Policy, len(p.Was.InUse))
+	for list := range p.Was.InUse {
+		old[list.Number] = list
+	}
+	for list := range p.Is.InUse {
+		if was := old[list.Number]; was != nil && reflect.DeepEqual(was.From, list.From) {
+			delete(old, list.Number)
+		} else {
+			changed = append(changed, list)
 		}
 	}
-	return ids
+	return slices.AppendSeq(changed, maps.Values(old))
+}
+
+// regrouped returns the policies of a network that a change leaves in place, but gives another list. That happens if the
+// policy that stands for their list comes or goes.
+func regrouped(c *cnm.Change, networkID string) (out []*cnm.Policy) {
+	for _, pair := range c.Sources {
+		if pair.Was == nil || pair.Is.NetworkID != networkID {
+			continue
+		}
+		for i := range pair.Is.Policies {
+			p := &pair.Is.Policies[i]
+			if was, is := pair.Was.List[p.Number], pair.Is.List[p.Number]; was != nil && is != nil && was.Number != is.Number {
+				out = append(out, p)
+			}
+		}
+	}
+	return out
 }
 
 // listing returns the numbers of the lists in use that have a container.

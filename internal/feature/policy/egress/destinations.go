@@ -1,6 +1,7 @@
 package egress
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
@@ -70,6 +71,34 @@ func commonPorts(one, other []cnm.PolicyPorts) []cnm.PolicyPorts {
 		}
 	}
 	return merged(common)
+}
+
+// allowedBy returns the IDs of the local sandboxes, in any network, that some egress policies of network n allow as
+// destinations.
+func allowedBy(v *cnm.View, n *cnm.Network, policies []*cnm.Policy) (ids []string) {
+	byNetwork := make(map[string][]*cnm.Destination) // by the network's name
+	for _, p := range policies {
+		for i := range p.Egress.Allow {
+			if d := &p.Egress.Allow[i]; len(d.Labels) > 0 || d.Service != "" {
+				name := cmp.Or(d.Network, n.Name)
+				byNetwork[name] = append(byNetwork[name], d)
+			}
+		}
+	}
+
+	for _, target := range v.Networks() {
+		allowed := byNetwork[target.Name]
+		if len(allowed) == 0 {
+			continue
+		}
+		for _, ep := range v.EndpointsOf(target.ID) {
+			container := peerOf(v, target, duplicates.Local(ep))
+			if slices.ContainsFunc(allowed, func(d *cnm.Destination) bool { return d.Selects(container.labels, container.names) }) {
+				ids = append(ids, ep.SandboxID)
+			}
+		}
+	}
+	return ids
 }
 
 // destinations computes the rules for one network's containers.

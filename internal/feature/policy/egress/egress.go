@@ -44,7 +44,7 @@ type Options struct {
 	Links     sys.Links
 	Container sys.Container
 	Firewall  Firewall
-	// DNS is the address on which the daemon serves DNS to Docker's containers. It is the zero Addr if there is no such
+	// DNS is the address on which the daemon serves DNS to Docker's containers and to VMs. It is the zero Addr if there is no such
 	// server.
 	DNS netip.Addr
 	Log *slog.Logger
@@ -106,23 +106,6 @@ func edited(c *cnm.Change) (ids []string) {
 	return ids
 }
 
-// concerned returns the IDs of the sandboxes whose egress rules may be affected by a change.
-func concerned(v *cnm.View, c *cnm.Change) []string { return sandboxesOf(v, c, edited(c)) }
-
-// sandboxesOf returns the IDs of the change's sandboxes and of all sandboxes on the given networks.
-func sandboxesOf(v *cnm.View, c *cnm.Change, networkIDs []string) []string {
-	ids := c.SandboxIDs()
-	for _, id := range networkIDs {
-		for _, ep := range v.EndpointsOf(id) {
-			if ep.SandboxID != "" {
-				ids = append(ids, ep.SandboxID)
-			}
-		}
-	}
-	slices.Sort(ids)
-	return slices.Compact(ids)
-}
-
 // Reserve serializes changes of egress policies, and rejects policies that could not be enforced. It does not lock the
 // networks: the ingress policy feature (package policy) already keeps containers from joining or leaving a network
 // while the network's policies change.
@@ -144,7 +127,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		}
 	}
 	after := v.With(c)
-	for _, id := range concerned(after, c) {
+	for _, id := range cnm.EgressSandboxIDs(after, c) {
 		if err := f.check(ctx, v, after, c, id); err != nil {
 			return err
 		}
@@ -205,7 +188,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	if holds {
 		f.indexes.Clear()
 	}
-	for _, id := range concerned(v, c) {
+	for _, id := range cnm.EgressSandboxIDs(v, c) {
 		if known, is := f.containers.Load(id); is && known.(*container).learns.Load() {
 			c.AfterUnlock(func(ctx context.Context) { f.Core.Queue.Wait(ctx, kindGrants, id) })
 		} else if v.Sandbox(id) == nil {

@@ -36,8 +36,7 @@ func (f *Feature) Judge(sandboxID string, protocol netstate.Protocol, to netip.A
 	if out.Name, out.By = c.grantedBy(r, protocol, to); out.Name != "" {
 		return out
 	}
-	sb := v.Sandbox(sandboxID)
-	out.Allowed = sb != nil && sb.Namespace.Kind == cnm.Handover && to == netip.AddrPortFrom(f.DNS, dnsPort) && protocol != netstate.SCTP
+	out.Allowed = to == netip.AddrPortFrom(f.DNS, dnsPort) && protocol != netstate.SCTP
 	return out
 }
 

@@ -36,7 +36,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 		}
 	}
 	into := make(map[string][]cnm.EgressPolicy) // by network ID, the egress policies that may allow that network's containers
-	for _, id := range sandboxesOf(v, c, append(edited(c), targets...)) {
+	for _, id := range plannedSandboxes(v, c) {
 		sb := v.Sandbox(id)
 		if sb == nil {
 			continue
@@ -59,13 +59,29 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 			return nil, err
 		}
 		for _, p := range ports {
-			add(p.owner, append(p.policies(confinement), f.resolving(sb, p)...))
+			add(p.owner, append(p.policies(confinement), f.resolving(p)...))
 		}
 		if !confinement.Audit {
 			add(sb.Owner(), sourceCheck(sb.Runtime.Uplink, v.Members(id)))
 		}
 	}
 	return out, nil
+}
+
+// plannedSandboxes returns the sorted IDs of the sandboxes whose rules a change may alter: those that the changed policies
+// select or allow as destinations. Parts runs with the old and with the new records, and both runs must get the same list.
+func plannedSandboxes(v *cnm.View, c *cnm.Change) []string {
+	ids := cnm.EgressSandboxIDs(v, c)
+	for _, pair := range c.Networks {
+		ids = append(ids, allowedBy(v, cmp.Or(pair.Is, pair.Was), cnm.ChangedEgressPolicies(pair))...)
+	}
+	for _, networkID := range c.Duplicated {
+		for _, ep := range v.EndpointsOf(networkID) {
+			ids = append(ids, ep.SandboxID)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // port is the host's end of one of a container's interfaces.
@@ -136,11 +152,11 @@ func sourceCheck(uplink cnm.Uplink, members []*cnm.Endpoint) []netstate.Intent {
 	return p.Intents()
 }
 
-// resolving returns the firewall rules that let Docker's resolver, which queries from inside the container, reach the
-// daemon's DNS server.
-func (f *Feature) resolving(sb *cnm.Sandbox, p port) (out []netstate.Intent) {
+// resolving returns the firewall rules that let a container reach the daemon's DNS server. Docker's resolver queries that
+// server from inside the container, and so does a VM, which cannot reach 127.0.0.11.
+func (f *Feature) resolving(p port) (out []netstate.Intent) {
 	for _, source := range p.addresses {
-		if sb.Namespace.Kind == cnm.Handover && f.DNS.IsValid() && source.Is4() == f.DNS.Is4() {
+		if f.DNS.IsValid() && source.Is4() == f.DNS.Is4() {
 			out = append(out, netstate.Intent{Kind: netstate.Resolve, Link: p.link, Source: source, Target: f.DNS})
 		}
 	}
