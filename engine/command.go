@@ -18,9 +18,14 @@ type Cmd struct {
 	at enter.Place
 }
 
-// Command returns a command that runs a host executable in the container's network namespace, with the container's host
-// name, /etc/hosts, /etc/resolv.conf and /sys/class/net. It shares everything else, such as files and processes, with the
-// host. As with exec.CommandContext, the process is killed if ctx is done first. It requires Linux and root.
+// Command returns a command that runs a host executable in the container's network namespace, with the container's
+// /etc/hosts, /etc/resolv.conf and /sys/class/net, and with the name of [WithHostname] if there is one. It shares everything
+// else, such as files and processes, with the host. As with exec.CommandContext, the process is killed if ctx is done
+// first. It requires Linux and root.
+//
+// The process runs as root with the caller's capabilities, so it could leave its namespace and its policies. For a program
+// that you do not trust, set SysProcAttr.Credential. With SysProcAttr.Chroot, the container's two files cover those of the
+// new root directory, which must have them, even if empty.
 func (c *Container) Command(ctx context.Context, name string, args ...string) *Cmd {
 	sb := c.Sandbox()
 	cmd := &Cmd{Cmd: exec.CommandContext(ctx, name, args...), at: enter.Place{

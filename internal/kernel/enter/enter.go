@@ -11,8 +11,9 @@ import "os"
 type Place struct {
 	// Namespace is the path of a network namespace. Empty means this process's own.
 	Namespace string
-	// Files maps each target path to the file that is bind-mounted over it. The targets must exist. If a target is a
-	// symbolic link, the file that it points to is covered.
+	// Files maps each target path to the file that is bind-mounted over it. A target that is a symbolic link is covered
+	// itself. The targets must exist, except in the root directory of a command with SysProcAttr.Chroot. If the host replaces
+	// a target, it is covered again.
 	Files map[string]string
 	// Hostname, if not empty, is the hostname that the command sees.
 	Hostname string

@@ -1,11 +1,10 @@
 package enter
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"runtime"
 	"syscall"
 
@@ -13,7 +12,6 @@ import (
 
 	"github.com/docker/libnetwork/internal/kernel/errno"
 	"github.com/docker/libnetwork/internal/kernel/netns"
-	"github.com/docker/libnetwork/internal/kernel/plainfile"
 )
 
 // Run runs a command and waits for it to exit. As in a shell, the exit code is 128 plus the signal number if a signal
@@ -60,23 +58,45 @@ func Start(at Place, command *exec.Cmd) error {
 			started <- err
 			return
 		}
-		err := at.enter()
-		if err == nil {
-			err = command.Start()
-		}
-		if err != nil {
-			started <- err
-			return
-		}
-		pid, bound := command.Process.Pid, command.SysProcAttr != nil && command.SysProcAttr.Pdeathsig != 0
-		started <- nil
-		if bound {
-			// Keep this thread alive: the kernel sends Pdeathsig when the parent thread exits, not the process
-			// (prctl(2)).
-			awaitEnd(pid)
-		}
+		at.supervise(command, started)
 	}()
 	return <-started
+}
+
+// supervise starts a command from the calling thread, which it moves into the Place for good, and sends the result. It
+// returns when the command has exited. Until then the thread keeps the files mounted. Also, the kernel sends Pdeathsig when
+// the parent thread exits, not the process (prctl(2)).
+func (c Place) supervise(command *exec.Cmd, started chan<- error) {
+	attributes := cmp.Or(command.SysProcAttr, &syscall.SysProcAttr{})
+	if err := c.enter(); err != nil {
+		started <- err
+		return
+	}
+	files, err := mountFiles(c.Files, attributes.Chroot)
+	if err != nil {
+		started <- errno.Wrap("mount the container's files", err)
+		return
+	}
+	if err := command.Start(); err != nil {
+		started <- err
+		return
+	}
+
+	if len(files) == 0 && attributes.Pdeathsig == 0 {
+		started <- nil
+		return
+	}
+
+	// Open the pidfd before the caller can reap the child, after which its PID may be reused.
+	pid := command.Process.Pid
+	pidfd, err := unix.PidfdOpen(pid, 0)
+	started <- nil
+	if err != nil { // a seccomp filter may forbid pidfds
+		awaitEnd(pid)
+		return
+	}
+	defer unix.Close(pidfd) //nolint:errcheck // nothing is written
+	files.keepMounted(pidfd)
 }
 
 // awaitEnd blocks until a child exits, without reaping it.
@@ -112,7 +132,7 @@ func (c *Command) wait(command *exec.Cmd) (int, error) {
 	}
 }
 
-// enter permanently moves the calling thread into the network namespace, and sets up the mounts and the hostname.
+// enter permanently moves the calling thread into the network namespace, and gives it its own mounts and hostname.
 func (c Place) enter() error {
 	changesNamespace := false
 	if c.Namespace != "" {
@@ -147,12 +167,6 @@ func (c Place) enter() error {
 			return errno.Wrap("mount /sys", err)
 		}
 	}
-	for target, source := range c.Files {
-		if err := bind(source, target); err != nil {
-			err = &os.LinkError{Op: "bind", Old: source, New: target, Err: err}
-			return errno.Wrap("mount the container's files", err)
-		}
-	}
 
 	if c.Hostname == "" {
 		return nil
@@ -161,20 +175,4 @@ func (c Place) enter() error {
 		return errno.Wrap("create UTS namespace", err)
 	}
 	return errno.Wrap("set hostname", unix.Sethostname([]byte(c.Hostname)))
-}
-
-// bind bind-mounts source over target. It refuses a source that is not a regular file, because the container may have
-// replaced the file. A FIFO would block the command, and a symbolic link could expose a host file.
-func bind(source, target string) error {
-	folder, err := plainfile.OpenFolder(filepath.Dir(source), false)
-	if err != nil {
-		return err
-	}
-	defer folder.Close() //nolint:errcheck // a folder
-	file, err := folder.Open(filepath.Base(source), os.O_RDONLY)
-	if err != nil {
-		return err
-	}
-	defer file.Close() //nolint:errcheck // read only
-	return unix.Mount(fmt.Sprintf("/proc/self/fd/%d", file.Fd()), target, "", unix.MS_BIND, "")
 }
