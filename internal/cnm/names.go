@@ -274,6 +274,9 @@ type DockerNetworks struct {
 	Members map[string]Names
 	// Services holds the names of the services that these containers' labels declare, by Docker's name for the network.
 	Services map[string][]string
+	// Inherited holds the DNS servers that Docker has copied from the host's resolv.conf, by the path of the container's
+	// network namespace. A list is empty if the host had none. A container whose servers the user has chosen has no entry.
+	Inherited map[string][]netip.Addr
 	// Provisional is true while Docker's API does not answer. Members then includes, without addresses, the containers
 	// that Docker is about to start.
 	Provisional bool

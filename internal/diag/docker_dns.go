@@ -5,43 +5,25 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/dns/resolvconf"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// InheritedServers returns the name servers that Docker copied from the host when it started a container. Docker 26
-// and later list them in a comment of the container's resolv.conf. It returns nil if that comment is missing, or if
-// the user has chosen the servers.
-func InheritedServers(resolvConf []byte) []netip.Addr {
-	var servers []netip.Addr
-	for line := range strings.Lines(string(resolvConf)) {
-		if strings.HasPrefix(line, "# Overrides:") && strings.Contains(line, "nameservers") {
-			return nil
-		}
-		list, found := strings.CutPrefix(line, "# ExtServers:")
-		if !found {
-			continue
-		}
-
-		for _, entry := range strings.Fields(list) { // such as: [host(127.0.0.53) 192.0.2.1]
-			entry = strings.TrimPrefix(strings.Trim(entry, "[])"), "host(")
-			if server, err := netip.ParseAddr(entry); err == nil {
-				servers = append(servers, server.Unmap().WithZone(""))
-			}
-		}
-	}
-	return servers[:min(len(servers), maxServers)]
-}
-
-// StaleServers returns an obstacle if Docker forwards a container's queries only to name servers that the host no
-// longer uses, and that do not answer.
+// StaleServers returns an obstacle if Docker forwards a container's queries to no name server, or only to servers that the
+// host no longer uses and that do not answer. That cannot happen to a container that has our DNS server in front of Docker's.
 func (o Options) StaleServers(ctx context.Context, sb *cnm.Sandbox, resolvConf []byte) Obstacle {
-	inherited := InheritedServers(resolvConf)
+	inherited, isKnown := resolvconf.InheritedByDocker(resolvConf)
+	inherited = inherited[:min(len(inherited), maxServers)]
 	hostServers, _ := o.NameServers() // the check resolv-conf reports the error
-	isInherited := func(server netip.Addr) bool { return slices.Contains(inherited, server.WithZone("")) }
-	if len(inherited) == 0 || len(hostServers) == 0 || slices.ContainsFunc(hostServers, isInherited) {
+	isCurrent := func(server netip.Addr) bool {
+		return slices.ContainsFunc(hostServers, func(own netip.Addr) bool { return own.WithZone("") == server.Unmap().WithZone("") })
+	}
+	if !isKnown || len(hostServers) == 0 || slices.ContainsFunc(inherited, isCurrent) {
+		return Obstacle{}
+	}
+	if e := o.Engine.Inside(); e.Naming.FollowsHost(sb.ID) || (len(inherited) == 0 && HasOnlyInternalNetworks(e.View(), sb)) {
 		return Obstacle{}
 	}
 
@@ -57,10 +39,21 @@ func (o Options) StaleServers(ctx context.Context, sb *cnm.Sandbox, resolvConf [
 		return Obstacle{}
 	}
 
+	what := "Docker started it before the host had a name server, and forwards none of its DNS queries"
+	if len(inherited) > 0 {
+		what = fmt.Sprintf("Docker still forwards its DNS queries to %s, which does not answer", inherited[0])
+	}
 	return Obstacle{
-		What: fmt.Sprintf("Docker still forwards its DNS queries to %s, which does not answer; the host now uses %s",
-			inherited[0], hostServers[0]),
+		What: fmt.Sprintf("%s; the host now uses %s", what, hostServers[0]),
 		Fix: "restart the containers that started before the name server changed: " +
 			shellcmd.Line("docker restart", sb.Called()),
 	}
+}
+
+// HasOnlyInternalNetworks reports whether a container has no way out: neither by a network of dnet, nor by a bridge of its runtime.
+func HasOnlyInternalNetworks(v *cnm.View, sb *cnm.Sandbox) bool {
+	return len(sb.Runtime.Uplink.Addresses()) == 0 && !slices.ContainsFunc(v.Members(sb.ID), func(ep *cnm.Endpoint) bool {
+		n := v.Network(ep.NetworkID)
+		return n != nil && !n.Internal
+	})
 }

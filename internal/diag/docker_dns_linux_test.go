@@ -31,4 +31,11 @@ func TestStaleServers(t *testing.T) {
 			t.Errorf("%s: got %+v, want an obstacle: %t", test.name, found, test.stale)
 		}
 	}
+
+	for resolver, stale := range map[string]bool{dead: true, alive: false} {
+		text := "nameserver " + resolver + "\n# NO EXTERNAL NAMESERVERS DEFINED\n"
+		if found := h.Options().StaleServers(t.Context(), h.Sandbox, []byte(text)); (found.What != "") != stale {
+			t.Errorf("no servers behind %s: got %+v, want an obstacle: %t", resolver, found, stale)
+		}
+	}
 }

@@ -25,7 +25,9 @@ type container struct {
 	Name    string
 	Image   string
 	Created string
-	State   struct {
+	// ResolvConfPath is the host's path of the container's resolv.conf.
+	ResolvConfPath string
+	State          struct {
 		Running, Paused bool
 		StartedAt       string
 		Health          struct{ Status string }
@@ -44,6 +46,8 @@ type container struct {
 		// PortBindings are the requested ports. A host port may be empty or a range.
 		PortBindings    map[string][]struct{ HostIP, HostPort string }
 		PublishAllPorts bool
+		// DNS lists the servers of --dns.
+		DNS []string
 	}
 	NetworkSettings struct {
 		// SandboxKey is the path of the container's network namespace, which changes each time the container starts.

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/dns/resolvconf"
+	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
 
 // A name can exist both on a cluster network and on one of Docker's own networks. To answer as Docker would, the DNS
@@ -79,6 +81,23 @@ type placed struct {
 	names []cnm.Named
 	// service is the value of the container's label dnet.service.
 	service string
+	// inherits is true if the container's DNS servers come from the host's resolv.conf, and servers lists them.
+	inherits bool
+	servers  []netip.Addr
+}
+
+// largestResolvConf is the maximum size of a container's resolv.conf, in bytes. The container can write that file.
+const largestResolvConf = 64 << 10
+
+// inheritedServers returns the DNS servers that Docker has copied from the host for a running container. It reports false
+// if the user has chosen the servers, or if that is unknown.
+func inheritedServers(c container) (servers []netip.Addr, inherits bool) {
+	if len(c.HostConfig.DNS) > 0 || c.ResolvConfPath == "" {
+		return nil, false
+	}
+
+	text, _ := atomicfile.ReadLinked(c.ResolvConfPath, largestResolvConf) // an unreadable file leaves the servers to Docker
+	return resolvconf.InheritedByDocker(text)
 }
 
 // describeForDNS returns a container's networks, except Docker's default bridge, with its names and addresses on each.
@@ -115,9 +134,10 @@ func describeForDNS(c container, kinds map[string]networkKind) (out placed) {
 // each container's network search order.
 func dockerNetworks(containers map[string]placed) cnm.DockerNetworks {
 	out := cnm.DockerNetworks{
-		Order:    make(map[string][]cnm.DockerEndpoint),
-		Members:  make(map[string]cnm.Names),
-		Services: make(map[string][]string),
+		Order:     make(map[string][]cnm.DockerEndpoint),
+		Members:   make(map[string]cnm.Names),
+		Services:  make(map[string][]string),
+		Inherited: make(map[string][]netip.Addr),
 	}
 
 	for _, p := range containers {
@@ -131,6 +151,9 @@ func dockerNetworks(containers map[string]placed) cnm.DockerNetworks {
 		}
 		if p.namespace != "" {
 			out.Order[p.namespace] = p.order
+		}
+		if p.inherits {
+			out.Inherited[p.namespace] = p.servers
 		}
 	}
 	return out

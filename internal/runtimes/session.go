@@ -209,7 +209,9 @@ func (s *session) read(following context.Context, id string) (placed, error) {
 		return placed{}, nil
 	}
 	kinds, err := s.f.networkKinds(ctx, c)
-	return describeForDNS(c, kinds), err
+	described := describeForDNS(c, kinds)
+	described.servers, described.inherits = inheritedServers(c)
+	return described, err
 }
 
 // note records the result of an inspection. It returns false if the container has changed meanwhile, and must be inspected again.

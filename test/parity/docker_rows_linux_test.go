@@ -105,6 +105,7 @@ func runTrials() []trial {
 		{rows: "docker run --network-alias", steps: run("--network-alias api --network-alias Api.Example.org --network-alias my_db"), shows: "far resolves Api.Example.org to app@net"},
 		{rows: "docker run --network-alias", with: "one alias on two hosts", before28: `^-\w+ resolves api`, steps: append(run("--network-alias api"), step{second, "start peer --network net --network-alias api"}), shows: "near resolves api to peer@net"},
 		{rows: "docker run --network-alias", with: "an outside name", before28: "^-stranger resolves www", steps: run("--network-alias " + outsideName), shows: "far resolves www.example.test to app@net"},
+		{rows: "docker run --network-alias", with: "the other records of an outside name", before28: "^-stranger resolves www", steps: run("--network-alias " + outsideName), shows: "far resolves _acme-challenge.www.example.test TXT to token"},
 		{rows: "docker run --hostname, --domainname", steps: run("--hostname mail --domainname corp.test", "docker exec app hostname -f"), names: "mail.corp.test", shows: "far resolves mail to app@net"},
 		{rows: "docker run --hostname", with: "its line in /etc/hosts", steps: run("--hostname mail", `docker exec app grep mail /etc/hosts | sed 's/\.[0-9]*\s/.N /'`), shows: "prints 10.81.0.N mail",
 			differs: `^.prints .*N mail`, onlyIn: 28, note: "Docker 28 writes the address as `::ffff:10.0.0.2`, which `hostname -i` can print. Use the host name."},

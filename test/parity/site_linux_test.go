@@ -108,11 +108,35 @@ func newSite(t *testing.T, hosts int, programs string) *site {
 	return s
 }
 
+// outsideRecords returns the records, other than addresses, that the router's DNS servers have at and below outsideName.
+func outsideRecords() (records []dns.RR) {
+	for _, text := range []string{
+		"@ TXT spf", "@ SOA ns.example.test. admin.example.test. 1 60 60 60 60", "@ MX 10 mail.example.test.", "@ SRV 7 0 5269 chat.example.test.",
+		"_acme-challenge TXT token", "_xmpp-server._tcp SRV 5 0 5269 chat.example.test.",
+	} {
+		record, _ := dns.NewZoneParser(strings.NewReader("$TTL 60\n"+text+"\n"), outsideName+".", "").Next()
+		records = append(records, record)
+	}
+	return records
+}
+
+// outsideRecord returns the one of outsideRecords that answers a question, or nil.
+func outsideRecord(q dns.Question) dns.RR {
+	for _, record := range outsideRecords() {
+		if header := record.Header(); header.Rrtype == q.Qtype && strings.EqualFold(header.Name, q.Name) {
+			return record
+		}
+	}
+	return nil
+}
+
 func (s *site) serveDNS(t *testing.T, address string) {
 	server := &dns.Server{Handler: dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
 		reply, q := new(dns.Msg).SetReply(query), query.Question[0]
 		reply.RecursionAvailable = true
-		if !strings.EqualFold(q.Name, outsideName+".") {
+		if record := outsideRecord(q); record != nil {
+			reply.Answer = []dns.RR{record}
+		} else if !strings.EqualFold(q.Name, outsideName+".") {
 			reply.Rcode = dns.RcodeNameError
 		} else if q.Qtype == dns.TypeA {
 			reply.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: q.Name, Rrtype: dns.TypeA, Class: dns.ClassINET, Ttl: 60}, A: net.ParseIP(address)}}

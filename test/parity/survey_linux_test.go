@@ -222,6 +222,12 @@ func (v *survey) resolve(c *container, names map[string]string, addresses []stri
 			v.probes.Go(func() { ask(words, name+".", kind) })
 		}
 	}
+	if _, isAsked := names[outsideName]; isAsked {
+		for _, record := range outsideRecords() {
+			h := record.Header()
+			v.probes.Go(func() { ask(strings.TrimSuffix(h.Name, ".")+" "+dns.Type(h.Rrtype).String(), h.Name, h.Rrtype) })
+		}
+	}
 	for _, address := range addresses {
 		name, err := dns.ReverseAddr(address)
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/dns/resolvconf"
 	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
@@ -61,7 +62,7 @@ func (l nameLookup) checkUpstreamServers(ctx context.Context, resolvConf []byte)
 // testDockerResolver adds a step if a Docker container, whose upstream servers are unknown, cannot resolve the test
 // query that the host has resolved.
 func (l nameLookup) testDockerResolver(ctx context.Context, resolvConf []byte) {
-	upstreamIsKnown := len(diag.InheritedServers(resolvConf)) > 0 // then StaleServers has checked them
+	_, upstreamIsKnown := resolvconf.InheritedByDocker(resolvConf) // then StaleServers has checked them
 	if !isDockerContainer(l.packet.container) || upstreamIsKnown {
 		return
 	}

@@ -70,7 +70,7 @@ func localAnswer(out []byte, q *query, v *View, ttl uint32, ra uint16, limit int
 	return b.out, true
 }
 
-// derived answers queries for two kinds of name that have no entry in a View's name table, but must not be forwarded.
+// derived answers queries for two kinds of name that have no entry in a View's name table, but belong to one.
 // The first kind is the reverse (PTR) name of an address in one of the View's networks. The second is a known name with
 // underscore labels in front, such as _http._tcp.web. derived returns the PTR target, if any, and the response code.
 // For all other names, known is false and the caller must forward the query.
@@ -82,11 +82,7 @@ func derived(q *query, v *View) (name []byte, rcode int, known bool) {
 		}
 		return name, dns.RcodeSuccess, true
 	}
-	rest := q.name
-	for rest[0] > 0 && rest[1] == '_' {
-		rest = rest[1+int(rest[0]):]
-	}
-	if len(rest) < len(q.name) && v.knows(rest) {
+	if rest := withoutUnderscoreLabels(q.name); len(rest) < len(q.name) && v.knows(rest) {
 		return nil, dns.RcodeNameError, true
 	}
 	return nil, 0, false

@@ -13,7 +13,7 @@ type Backend interface {
 }
 
 // answerLocally answers from the view or the backend. It reports false if the query must be forwarded.
-func (s *Server) answerLocally(out []byte, q *query, ra uint16, limit int) ([]byte, bool) {
+func (s *Server) answerLocally(out []byte, q *query, upstreams []Upstream, ra uint16, limit int) ([]byte, bool) {
 	if s.options.Backend == nil {
 		var view *View
 		if s.options.ViewOf != nil {
@@ -22,7 +22,13 @@ func (s *Server) answerLocally(out []byte, q *query, ra uint16, limit int) ([]by
 		if view == nil {
 			view = s.options.View()
 		}
-		return localAnswer(out, q, view, s.ttl, ra, limit)
+
+		local, known := localAnswer(out, q, view, s.ttl, ra, limit)
+		if known && view.yields(q) && !s.isIsolated(upstreams) {
+			q.localFlags = flags(local)
+			return out, false
+		}
+		return local, known
 	}
 	var reply dns.Msg
 	if err := reply.Unpack(refusal(nil, q, bitAA|ra, dns.RcodeSuccess, nil)); err != nil {

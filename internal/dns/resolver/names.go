@@ -47,6 +47,8 @@ type Names struct {
 	final, delegated bool
 	// domain is nil unless set by [WithDomain].
 	domain *domain
+	// network is the network's name in wire format and lower case. It is nil unless set by [Names.OfNetwork].
+	network []byte
 }
 
 // table holds the records of a Names and its variants. A change replaces nodes, so readers hold mu only for the lookup.
@@ -77,7 +79,7 @@ func (t *table) name(addr netip.Addr) []byte {
 // has such a name answers for all record types. If delegated is true, the view treats n's names as unknown, so that
 // queries for them are forwarded.
 func (n *Names) Final(delegated bool) *Names {
-	return &Names{table: n.table, final: true, delegated: delegated, domain: n.domain}
+	return &Names{table: n.table, final: true, delegated: delegated, domain: n.domain, network: n.network}
 }
 
 // node holds the records of one name.

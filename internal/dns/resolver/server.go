@@ -44,6 +44,12 @@ type Options struct {
 	// If there are no upstreams, queries for such names get SERVFAIL. REFUSED would stop libc from trying its next
 	// search domain, and NXDOMAIN would be wrong because this server does not know all names.
 	Upstreams func() []Upstream
+	// Isolated, if set, reports whether the client has only internal networks although Upstreams returns a server. It is
+	// called concurrently and must not block.
+	Isolated func() bool
+	// Bypass, if set, returns the servers that get a query for a name instead of Upstreams, or nil. The name is in lower case
+	// and without a final dot. Bypass is called concurrently and must not block.
+	Bypass func(name string) []Upstream
 	// Gate, if set, returns the Gate that filters a client's queries for external names. It returns nil if the client's
 	// queries are not filtered. The function is called concurrently and must not block.
 	Gate func(client netip.Addr) Gate
@@ -222,13 +228,18 @@ func (s *Server) handle(out, msg []byte, q *query, stream bool) (answer []byte, 
 	if !stream {
 		limit = min(q.limit(), ownSize)
 	}
-	if out, ok := s.answerLocally(out, q, ra, limit); ok {
+	if out, ok := s.answerLocally(out, q, upstreams, ra, limit); ok {
 		s.local.Add(1)
 		return out, nil
 	}
 
 	if s.isPostponed(q) {
 		return nil, nil
+	}
+	if s.options.Bypass != nil {
+		if others := s.options.Bypass(q.text()); len(others) > 0 {
+			upstreams = others
+		}
 	}
 	if len(upstreams) > 0 && s.isSplit(q) {
 		upstreams = s.options.SplitUpstreams()

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"net/netip"
-	"slices"
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -68,19 +67,7 @@ func (f *Feature) runsAhead(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) b
 // firewall rule sends the container's queries to our DNS server instead of Docker's. Containers without such a redirect
 // are omitted.
 func (f *Feature) affectedRedirects(v *cnm.View, c *cnm.Change) (out []*sandboxDNS) {
-	// Egress policies decide a redirect's mode, so editing a network that has any affects all of its containers.
-	ids := c.SandboxIDs()
-	for _, network := range c.Networks {
-		isEdited := network.Was != nil && network.Is != nil
-		if isEdited && (network.Was.HasEgress() || network.Is.HasEgress()) {
-			for _, ep := range v.EndpointsOf(network.Is.ID) {
-				ids = append(ids, ep.SandboxID)
-			}
-		}
-	}
-
-	slices.Sort(ids)
-	for _, id := range slices.Compact(ids) {
+	for _, id := range cnm.EgressSandboxIDs(v, c) { // egress policies decide a redirect's mode
 		state := f.known(id)
 		hasRedirect := state != nil && state.ahead.Load() != nil
 		if hasRedirect {
@@ -184,6 +171,8 @@ func (b *sandboxDNS) forwardToDocker(path string, o *resolver.Options) {
 		},
 	}}
 	o.Upstreams = func() []resolver.Upstream { return docker }
+	o.Bypass = func(name string) []resolver.Upstream { return b.bypassDocker(path, name) }
+	o.Isolated = func() bool { return len(b.nameServers()) == 0 && (b.exclusive.Load() || len(b.dockerNetworks()) == 0) }
 	o.TrustedUpstreams = func() []resolver.Upstream {
 		if len(b.nameServers()) == 0 { // for example, the container has only internal networks
 			return nil
@@ -191,7 +180,8 @@ func (b *sandboxDNS) forwardToDocker(path string, o *resolver.Options) {
 		return b.trustedServers()
 	}
 	o.SplitDomains = func() []string {
-		if !b.exclusive.Load() || len(b.nameServers()) == 0 {
+		bypassesDocker := b.exclusive.Load() || b.followsHost(path)
+		if !bypassesDocker || len(b.nameServers()) == 0 {
 			return nil
 		}
 		return b.splitDomains()

@@ -50,6 +50,8 @@ type Feature struct {
 	// forwarder queries upstream servers on behalf of all sandboxes' DNS servers.
 	forwarder *resolver.Forwarder
 	upstreams atomic.Pointer[readUpstreams]
+	// hostServers holds the DNS servers of the host's resolv.conf, once the sandboxes' upstreams are up to date with them.
+	hostServers atomic.Pointer[[]netip.Addr]
 	// hostDomains holds the lower-case names of the networks that the host itself can reach (cnm.Network.HostAccess).
 	// Writers hold mu.
 	hostDomains atomic.Pointer[[]string]

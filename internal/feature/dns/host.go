@@ -33,6 +33,7 @@ func (f *Feature) FollowHost(ctx context.Context, known resolvconf.File) {
 	}()
 	defer func() { <-done }()
 	for {
+		f.hostServers.Store(new(known.Servers))
 		select {
 		case <-ctx.Done():
 			return

@@ -84,7 +84,8 @@ func (f *Feature) update(n *networkNames) {
 	t := n.tables.Load()
 	if t == nil || t.name != fresh.name || !slices.Equal(t.prefixes, fresh.prefixes) {
 		t, n.directory = fresh, cnm.Directory{}
-		t.inside, t.outside = resolver.NewNames(nil, nil, t.prefixes), resolver.NewNames(nil, nil, t.prefixes)
+		t.inside = resolver.NewNames(nil, nil, t.prefixes).OfNetwork(t.name)
+		t.outside = resolver.NewNames(nil, nil, t.prefixes).OfNetwork(t.name)
 		t.idle = resolver.NewNames(nil, nil, nil)
 	}
 	// Serve no names for the gateway network, because containers of unrelated networks share it. Still list that
@@ -196,7 +197,7 @@ func addDependents(ids map[string]bool, d cnm.Directory, on *cnm.Named, network 
 
 // allMembers is the prefix that makes a service's name resolve to all of its backends instead of its VIP, as in Docker's
 // "tasks.NAME".
-const allMembers = "tasks."
+const allMembers = resolver.TasksLabel + "."
 
 // horizon derives a network's DNS records for one kind of client.
 type horizon struct {

@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -28,6 +29,8 @@ type dockerReport struct {
 	names map[string]func() *resolver.Names
 	// services is [cnm.DockerNetworks.Services].
 	services map[string][]string
+	// inherited is [cnm.DockerNetworks.Inherited].
+	inherited map[string][]netip.Addr
 	// replaced is closed when there is a newer report.
 	replaced chan struct{}
 }
@@ -39,6 +42,7 @@ func newDockerReport(networks cnm.DockerNetworks) *dockerReport {
 		provisional: networks.Provisional,
 		order:       networks.Order,
 		services:    networks.Services,
+		inherited:   networks.Inherited,
 		names:       make(map[string]func() *resolver.Names),
 		replaced:    make(chan struct{}),
 	}
@@ -56,7 +60,7 @@ func newDockerReport(networks cnm.DockerNetworks) *dockerReport {
 					}
 				}
 			}
-			return resolver.NewNames(records, nil, nil)
+			return resolver.NewNames(records, nil, nil).OfNetwork(network)
 		})
 	}
 	return r
