@@ -19,9 +19,11 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/runtimes/containerstate"
+	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
 )
 
 // Options configure the diagnostics. Engine is required.
@@ -63,6 +65,10 @@ type Options struct {
 	Strays func(context.Context) (strays, detached []string, err error)
 	// Inspect asks the runtime for the state of a container of this host. It may be nil.
 	Inspect func(context.Context, containerstate.Query) containerstate.Description
+	// RequestedPorts asks Docker for the host ports that a container was created with. It may be nil.
+	RequestedPorts func(ctx context.Context, containerID string) []cnm.PortBinding
+	// DockerPortSettings reads the settings of this host's dockerd. It may be nil.
+	DockerPortSettings func() (dockerapi.PortSettings, error)
 	// Unlisted describes the containers that the read-only Docker API leaves out. It is nil if that API is off.
 	Unlisted func() []string
 	// Disk is shared by all diagnoses of one daemon. If it is nil, each uses its own.

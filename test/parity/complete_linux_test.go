@@ -99,6 +99,31 @@ func TestCompleteForDocker(t *testing.T) {
 	wantCovered(t, entries, "docker network connect --alias")
 }
 
+// A setting of dockerd may restrict ports in a way that is lost when dnet publishes them, so the manual classifies each one.
+func TestCompleteForDockerd(t *testing.T) {
+	kerneltest.RequireRoot(t) // without it, the tests install no Docker
+	testhost.UseDocker(t)
+	page, err := os.ReadFile("../../docs/runtimes/dockerd-settings.md")
+	check(t, err)
+	var classified []string
+	for _, row := range regexp.MustCompile(`(?m)^\| [^|]*`).FindAllString(string(page), -1) {
+		for _, flag := range regexp.MustCompile(`--[\w-]+`).FindAllString(row, -1) {
+			classified = append(classified, "dockerd "+flag)
+		}
+	}
+
+	flags := help(t, flagLine, "dockerd", exec.Command("dockerd"))
+	if !slices.Contains(flags, "dockerd --iptables") {
+		t.Fatalf("--iptables is not among %q", flags)
+	}
+	marks := unrelated(t)
+	for _, flag := range flags {
+		if slices.Contains(classified, flag) == slices.Contains(marks, flag) {
+			t.Errorf("%s: want either a row in docs/runtimes/dockerd-settings.md or a mark in testdata/unrelated.txt", flag)
+		}
+	}
+}
+
 func TestCompleteForCompose(t *testing.T) {
 	wantCovered(t, help(t, commandLine, "docker compose", exec.Command(composePath(t))), "docker compose unpause")
 }

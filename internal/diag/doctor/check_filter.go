@@ -152,7 +152,7 @@ func (x *examination) checkForeignChains() []complaint {
 				"chain %q of table \"%s %s\" drops traffic to the host itself, including from containers: %s", c.Name, c.Family, c.Table, diag.WhyDropped(c)))
 		}
 	}
-	return append(out, x.checkDockerDNS()...)
+	return slices.Concat(out, x.checkDockerDNS(), x.checkDockerRange())
 }
 
 func (x *examination) checkOtherFirewalls() []complaint {

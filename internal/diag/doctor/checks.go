@@ -46,7 +46,7 @@ func (x *examination) checks() []doctorCheck {
 		{name: "bridge-netfilter", fine: "bridged traffic bypasses the IP firewall", sources: from("sysctls"), evaluate: x.checkBridgeNetfilter},
 		{name: "foreign-chains", fine: "no other firewall rules drop container traffic", rank: rank{warning: 130}, sources: firewall, evaluate: x.checkForeignChains},
 		{name: "cluster-ports", fine: "no other firewall rules drop cluster traffic", rank: rank{warning: 120}, sources: firewall, evaluate: x.checkClusterPorts},
-		{name: "other-firewalls", fine: "no other program manages the firewall", sources: append(from("bus"), firewall...), measure: x.bypassedUFW, evaluate: x.checkOtherFirewalls},
+		{name: "other-firewalls", fine: "no other program manages the firewall", sources: append(from("bus"), firewall...), measure: x.bypassedFirewalls, evaluate: x.checkOtherFirewalls},
 		{name: "saved-ruleset", fine: "no link name keeps a saved nftables ruleset from loading", evaluate: x.checkSavedRuleset},
 		{name: "records", fine: "the kernel matches the stored state, with no leftovers", rank: rank{warning: 230}, evaluate: x.checkRecords},
 		{name: "settings", fine: "the host's sysctls match the stored state", sources: from("sysctls"), evaluate: x.checkSettings},

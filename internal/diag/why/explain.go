@@ -190,6 +190,7 @@ func (w *walk) traceHere(ctx context.Context, q question, test connectionTest, o
 	}
 
 	w.namePublishingHosts(ctx)
+	w.explainInternalPort(ctx)
 	w.annotate().explainGone(ctx, q.To)
 	w.annotate().explainUnready(ctx)
 	if resolved {

@@ -19,6 +19,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/runtimes"
 	"github.com/docker/libnetwork/internal/runtimes/containerstate"
+	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
 )
 
 // examine returns the findings of "dnet doctor": those about the engine, and those about the scripts of "dnet setup compose".
@@ -99,6 +100,10 @@ func (d *daemon) diagOptions(s *session) diag.Options {
 	o.Inspect = func(ctx context.Context, q containerstate.Query) containerstate.Description {
 		return runtimes.ContainerState(ctx, containers, q)
 	}
+	o.RequestedPorts = func(ctx context.Context, id string) []cnm.PortBinding {
+		return runtimes.RequestedPorts(ctx, containers, id)
+	}
+	o.DockerPortSettings = func() (dockerapi.PortSettings, error) { return runtimes.PortSettings(containers) }
 	if catalog := d.dockerAPI.catalog; catalog != nil { // the read-only Docker API is on
 		o.Unlisted = func() []string { return catalog.Omitted(s.engine.View()) }
 	}

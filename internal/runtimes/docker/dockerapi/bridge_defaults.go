@@ -16,14 +16,43 @@ import (
 // BridgeDefaults returns the options that the dockerd at a socket gives to each new bridge network. Its API does not
 // report them, so they come from its command line and its configuration file.
 func BridgeDefaults(socket string) (map[string]string, error) {
+	arguments, directory, err := commandLine(socket)
+	if err != nil {
+		return nil, err
+	}
+	return readBridgeDefaults(arguments, directory)
+}
+
+// commandLine returns the arguments and the working directory of the dockerd at a socket.
+func commandLine(socket string) (arguments []string, directory string, _ error) {
 	pid := findDaemon(socket) // 0 if there is none, which makes the read below fail
 	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	if err != nil {
-		return nil, fmt.Errorf("find dockerd: %w", err)
+		return nil, "", fmt.Errorf("%w: %w", ErrNoDaemon, err)
 	}
 
-	directory, _ := os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid)) // only root may read it, and it is usually "/"
-	return readBridgeDefaults(strings.Split(string(line), "\x00"), directory)
+	directory, _ = os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid)) // only root may read it, and it is usually "/"
+	return strings.Split(string(line), "\x00"), directory, nil
+}
+
+// ErrNoDaemon is returned if the settings of dockerd cannot be read because no such process is found.
+var ErrNoDaemon = errors.New("find dockerd")
+
+// decodeConfigFile decodes the daemon.json of a dockerd with the given arguments and working directory. A missing or empty
+// file leaves the settings as they are.
+func decodeConfigFile[T any](arguments []string, directory string, settings *T) error {
+	path := ConfigFile(arguments, directory)
+	text, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+
+	if text = bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff"))); len(text) > 0 {
+		if err := json.Unmarshal(text, settings); err != nil {
+			return fmt.Errorf("%s: %w", path, err)
+		}
+	}
+	return nil
 }
 
 // findDaemon returns the PID of the dockerd that serves a socket, or 0 if this network namespace has no dockerd. If none
@@ -54,19 +83,11 @@ func findDaemon(socket string) int {
 // readBridgeDefaults returns the default bridge options of a dockerd with the given arguments and working directory.
 // Its flags override its configuration file.
 func readBridgeDefaults(arguments []string, directory string) (map[string]string, error) {
-	path := ConfigFile(arguments, directory)
-	text, err := os.ReadFile(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-
 	var file struct {
 		ByDriver map[string]map[string]string `json:"default-network-opts"`
 	}
-	if text = bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff"))); len(text) > 0 {
-		if err := json.Unmarshal(text, &file); err != nil {
-			return nil, fmt.Errorf("%s: %w", path, err)
-		}
+	if err := decodeConfigFile(arguments, directory, &file); err != nil {
+		return nil, err
 	}
 
 	options := make(map[string]string)
