@@ -238,6 +238,7 @@ func OptionUseDefaultSandbox() SandboxOption {
 }
 
 // OptionUseExternalKey leaves the network namespace to another program, which creates it and passes it to SetKey later.
+// If the OCI hook libnetwork-setkey re-executes this program for that, build the program with the tag dockerengine.
 func OptionUseExternalKey() SandboxOption {
 	return func(sb *sandboxSpec) { sb.setNamespace(cnm.Namespace{Kind: cnm.Awaited}) }
 }

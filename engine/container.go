@@ -166,5 +166,5 @@ func (c *Container) Disconnect(ctx context.Context, n *Network) error {
 }
 
 // Delete deletes the container's network stack and its endpoints. Processes still running in it lose their
-// connectivity.
+// connectivity. If ctx is done, nothing is deleted, so clean up after a timeout with context.WithoutCancel.
 func (c *Container) Delete(ctx context.Context) error { return c.engine.DeleteSandbox(ctx, c.sandbox) }
