@@ -47,8 +47,8 @@ type Names struct {
 	final, delegated bool
 	// domain is nil unless set by [WithDomain].
 	domain *domain
-	// network is the network's name in wire format and lower case. It is nil unless set by [Names.OfNetwork].
-	network []byte
+	// network is the network's name in wire format and lower case. It is empty unless set by [OfNetwork].
+	network string
 }
 
 // table holds the records of a Names and its variants. A change replaces nodes, so readers hold mu only for the lookup.

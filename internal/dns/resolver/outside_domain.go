@@ -14,10 +14,10 @@ import (
 const TasksLabel = "tasks"
 
 // OfNetwork returns a variant of n whose View is authoritative for the names that end in a network's name.
-func (n *Names) OfNetwork(network string) *Names {
+func OfNetwork(n *Names, network string) *Names {
 	variant := *n
 	if key, valid := appendName(nil, network); valid {
-		variant.network = lower(key)
+		variant.network = string(lower(key))
 	}
 	return &variant
 }
@@ -39,7 +39,7 @@ func (v *View) isOutside(name []byte) bool {
 	}
 
 	return !slices.ContainsFunc(v.layers, func(n *Names) bool {
-		return labelsBefore(rest, n.network) > 0 || (n.domain != nil && labelsBefore(rest, n.domain.shownKey) > 0)
+		return labelsBefore(rest, []byte(n.network)) > 0 || (n.domain != nil && labelsBefore(rest, n.domain.shownKey) > 0)
 	})
 }
 

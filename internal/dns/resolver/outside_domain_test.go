@@ -22,7 +22,7 @@ func TestAliasInOutsideDomain(t *testing.T) {
 		records = append(records, resolver.Record{Name: name, Addrs: []netip.Addr{netip.MustParseAddr("10.0.0.2")}, Reverse: true})
 	}
 	services := []resolver.Service{{Name: "shop.example", Port: "http", Proto: "tcp", Number: 80, Targets: []string{"web"}}}
-	names := resolver.NewNames(records, services, []netip.Prefix{netip.MustParsePrefix("10.0.0.0/24")}).OfNetwork("App")
+	names := resolver.OfNetwork(resolver.NewNames(records, services, []netip.Prefix{netip.MustParsePrefix("10.0.0.0/24")}), "App")
 	view := fixed(resolver.NewView(nil, resolver.WithDomain(names, "app", "shown")))
 
 	const empty, missing, found = "NOERROR 0", "NXDOMAIN 0", "NOERROR 1"

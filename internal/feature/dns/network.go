@@ -84,8 +84,8 @@ func (f *Feature) update(n *networkNames) {
 	t := n.tables.Load()
 	if t == nil || t.name != fresh.name || !slices.Equal(t.prefixes, fresh.prefixes) {
 		t, n.directory = fresh, cnm.Directory{}
-		t.inside = resolver.NewNames(nil, nil, t.prefixes).OfNetwork(t.name)
-		t.outside = resolver.NewNames(nil, nil, t.prefixes).OfNetwork(t.name)
+		t.inside = resolver.OfNetwork(resolver.NewNames(nil, nil, t.prefixes), t.name)
+		t.outside = resolver.OfNetwork(resolver.NewNames(nil, nil, t.prefixes), t.name)
 		t.idle = resolver.NewNames(nil, nil, nil)
 	}
 	// Serve no names for the gateway network, because containers of unrelated networks share it. Still list that

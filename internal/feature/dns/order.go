@@ -60,7 +60,7 @@ func newDockerReport(networks cnm.DockerNetworks) *dockerReport {
 					}
 				}
 			}
-			return resolver.NewNames(records, nil, nil).OfNetwork(network)
+			return resolver.OfNetwork(resolver.NewNames(records, nil, nil), network)
 		})
 	}
 	return r
