@@ -49,7 +49,7 @@ func (x *examination) bypassedInputRules(published []cnm.PortBinding) (out []com
 
 		if slices.Sort(ports); len(ports) > 0 {
 			out = append(out, report("to limit the clients, create a policy: dnet policy create; or leave the port to Docker, with mode: host in a Compose file",
-				"dockerd has %s off, so that the host's firewall decides about its ports; but dnet publishes %s, and its DNAT rules bypass the firewall's input rules",
+				"dockerd has %s off, so that the host's firewall decides about its ports; but dnet's DNAT rules for %s bypass the firewall's input rules",
 				setting, strings.Join(slices.Compact(ports), ", ")))
 		}
 	}

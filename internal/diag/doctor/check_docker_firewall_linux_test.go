@@ -50,19 +50,18 @@ func TestRuleForDockersRange(t *testing.T) {
 func TestPortsBesideDockerWithoutIPTables(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	blocking := chainsAfter(t, kerneltest.NewNamespace(t), "iptables -A INPUT -p tcp --dport 9090 -j DROP")
-	off := new(false)
 	for name, test := range map[string]struct {
 		settings dockerapi.PortSettings
 		hostIP   string
 		chains   []survey.Chain
 		level    string
 	}{
-		"blocked":          {dockerapi.PortSettings{IPTables: off}, "0.0.0.0", blocking, httpapi.LevelWarning},
-		"at one address":   {dockerapi.PortSettings{IPTables: off}, "192.0.2.1", blocking, httpapi.LevelWarning},
-		"not blocked":      {dockerapi.PortSettings{IPTables: off}, "0.0.0.0", nil, httpapi.LevelInfo},
-		"IPv6":             {dockerapi.PortSettings{IP6Tables: off}, "::", blocking, httpapi.LevelInfo},
-		"on loopback":      {dockerapi.PortSettings{IPTables: off}, "127.0.0.1", blocking, ""},
-		"the other family": {dockerapi.PortSettings{IP6Tables: off}, "0.0.0.0", blocking, ""},
+		"blocked":          {dockerapi.PortSettings{NoIPTables: true}, "0.0.0.0", blocking, httpapi.LevelWarning},
+		"at one address":   {dockerapi.PortSettings{NoIPTables: true}, "192.0.2.1", blocking, httpapi.LevelWarning},
+		"not blocked":      {dockerapi.PortSettings{NoIPTables: true}, "0.0.0.0", nil, httpapi.LevelInfo},
+		"IPv6":             {dockerapi.PortSettings{NoIP6Tables: true}, "::", blocking, httpapi.LevelInfo},
+		"on loopback":      {dockerapi.PortSettings{NoIPTables: true}, "127.0.0.1", blocking, ""},
+		"the other family": {dockerapi.PortSettings{NoIP6Tables: true}, "0.0.0.0", blocking, ""},
 		"the default":      {dockerapi.PortSettings{}, "0.0.0.0", blocking, ""},
 	} {
 		x := &examination{Scene: diag.NewScene(engine.Records{}, &survey.Report{Chains: test.chains}, "nftables")}

@@ -27,7 +27,7 @@ func TestReadPortSettings(t *testing.T) {
 
 		s, err := readPortSettings(strings.Fields("dockerd --config-file d.json "+test.flags), directory)
 		got := s.FirewallOff(false) + " " + s.FirewallOff(true)
-		if s.ProxyOff() {
+		if s.NoProxy {
 			got += " proxy"
 		}
 		if err != nil {

@@ -31,7 +31,6 @@ const (
 
 // Driver options that the plugin inspects itself.
 const (
-	optParent     = "parent"
 	optIPvlanMode = "ipvlan_mode"
 	optHostShim   = "com.docker.network.macvlan.host_shim"
 	modeL2        = "l2"

@@ -27,7 +27,7 @@ func (s *Server) checkGateways(_ context.Context, r *protocol.GatewayCheckReques
 	if err != nil {
 		return nil, cnm.Wrap("check gateways", err)
 	}
-	skip := n.Driver != driverBridge && n.Options[optParent] == ""
+	skip := n.Driver != driverBridge && n.Options["parent"] == ""
 	return &protocol.GatewayCheckReply{SkipIPv4: skip, SkipIPv6: skip}, nil
 }
 
