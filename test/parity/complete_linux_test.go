@@ -107,8 +107,8 @@ func TestCompleteForDockerd(t *testing.T) {
 	check(t, err)
 	var classified []string
 	for _, row := range regexp.MustCompile(`(?m)^\| [^|]*`).FindAllString(string(page), -1) {
-		for _, flag := range regexp.MustCompile(`--[\w-]+`).FindAllString(row, -1) {
-			classified = append(classified, "dockerd "+flag)
+		for _, flag := range regexp.MustCompile("`([\\w-]+)`").FindAllStringSubmatch(row, -1) {
+			classified = append(classified, "dockerd --"+flag[1])
 		}
 	}
 
