@@ -66,6 +66,8 @@ type Facts struct {
 	Sockets []Socket
 	// BridgeDefaults are the options that Docker gives to a new bridge network. It is nil if they are unknown.
 	BridgeDefaults map[string]string
+	// PortSettings is not Known in the answer of an agent before 0.10.0.
+	PortSettings dockerapi.PortSettings
 }
 
 // Socket is a TCP listener or a UDP socket of the host.
@@ -153,6 +155,7 @@ func (l *Local) Survey(ctx context.Context, paths []string) (Facts, error) {
 
 	facts := Facts{Paths: describePaths(paths), Booted: process.BootTime()}
 	facts.BridgeDefaults, _ = dockerapi.BridgeDefaults(DockerSocket()) // without them, the plan warns
+	facts.PortSettings, _ = dockerapi.ReadPortSettings(DockerSocket()) // likewise
 
 	root := l.rootClient()
 	if root == nil {
@@ -169,6 +172,9 @@ func (l *Local) Survey(ctx context.Context, paths []string) (Facts, error) {
 	facts.Routes = rootFacts.Routes
 	if facts.BridgeDefaults == nil {
 		facts.BridgeDefaults = rootFacts.BridgeDefaults
+	}
+	if !facts.PortSettings.Known {
+		facts.PortSettings = rootFacts.PortSettings
 	}
 
 	return facts, err

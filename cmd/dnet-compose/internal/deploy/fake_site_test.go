@@ -26,6 +26,7 @@ import (
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
 	"github.com/docker/libnetwork/internal/util/faketime"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
@@ -243,7 +244,7 @@ func (a *fakeAgent) Lock(ctx context.Context, projectName string) error {
 }
 
 func (a *fakeAgent) Survey(_ context.Context, paths []string) (agent.Facts, error) {
-	out := agent.Facts{Paths: map[string]string{}, BridgeDefaults: map[string]string{}}
+	out := agent.Facts{Paths: map[string]string{}, BridgeDefaults: map[string]string{}, PortSettings: dockerapi.PortSettings{Known: true}}
 	for _, path := range paths {
 		switch info, err := os.Stat(a.host.root + path); {
 		case strings.HasPrefix(path, "/run/"), err == nil && !info.IsDir():

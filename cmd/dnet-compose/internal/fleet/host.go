@@ -152,7 +152,7 @@ func (h *Host) ReadVersion(ctx context.Context) error {
 func ContainerPath(id string) string { return "/containers/" + url.PathEscape(id) }
 
 // ReadSystemFacts reads into h what Docker's API does not offer: whether each path is a file, a directory or missing
-// and, if the host has an agent, its routes, its sockets and Docker's bridge defaults. It reads nothing from a host of
+// and, if the host has an agent, its routes, its sockets and dockerd's settings. It reads nothing from a host of
 // which only Docker is reachable.
 func (h *Host) ReadSystemFacts(ctx context.Context, paths []string) error {
 	if h.Link.surveyWithoutAgent != nil {
@@ -166,6 +166,7 @@ func (h *Host) ReadSystemFacts(ctx context.Context, paths []string) error {
 	h.Routes = facts.Routes
 	h.Sockets = facts.Sockets
 	h.BridgeDefaults = facts.BridgeDefaults
+	h.PortSettings = facts.PortSettings
 
 	h.Paths = map[string]survey.PathKind{}
 	for path, kind := range facts.Paths {

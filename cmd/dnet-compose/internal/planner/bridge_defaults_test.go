@@ -52,7 +52,7 @@ func TestBridgeDefaults(t *testing.T) {
 		"no ICC, deployed": {"enable_icc=false", "80", "", "a;b db", deployedAt(""), "refuse <nil>, warn [" + isolates},
 		"ICC in the file":  {"enable_icc=false", "80", "driver_opts: {" + project.BridgePrefix + "enable_icc: 'true'}", "a;b db", fresh, "refuse <nil>"},
 		"no NAT":           {"enable_ip_masquerade=0", "80", "", "a;b db", fresh, "refuse " + isolates},
-		"no NAT, internal": {"enable_ip_masquerade=0", "80", "internal: true", "a;b db", fresh, ""},
+		"no NAT, internal": {"enable_ip_masquerade=0", "80", "internal: true", "a;b db", fresh, `refuse <nil>, warn [service "db" has ports, but`},
 		"routed":           {"gateway_mode_ipv4=routed", "80", "", "a;b db", fresh, "refuse " + isolates},
 		"unused family":    {"gateway_mode_ipv6=routed", "80", "", "a;b db", fresh, ""},
 	} {

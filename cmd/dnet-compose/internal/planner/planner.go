@@ -137,6 +137,7 @@ func Run(p *project.Project, s survey.Survey, r plan.Request, host, service stri
 	dependencies := lists.Filter(r.Services, func(name string) bool { return name != service })
 
 	planner.checkStart()
+	planner.checkDockerPortSettings(dependencies)
 	planner.Include(planner.files.CheckRunMounts(planner.FindHost(host), service))
 	planner.Questions = nil // only up asks for consent
 

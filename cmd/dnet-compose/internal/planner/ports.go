@@ -41,7 +41,12 @@ func (p *planner) blocksPort(service string) bool {
 // checkPorts refuses a port that Docker or dnet would refuse only after the old container has stopped. It also fills
 // p.portHolders, so that a service which gives up a port is updated before the one that takes it.
 func (p *planner) checkPorts() {
+	p.checkDockerPortSettings(p.Services)
+
 	for _, name := range p.Services {
+		if problem := p.describeInternalPorts(name); problem != "" {
+			p.Warn("%s", problem)
+		}
 		for _, h := range p.reachableHostsOf(name) {
 			p.checkPortsAreFree(h, p.project.Services[name])
 			p.checkIPv4Only(h, p.project.Services[name])

@@ -38,6 +38,9 @@ func Status(p *project.Project, s survey.Survey, r plan.Request) []string {
 		}
 		planner.Include(planner.data.NotePerHostCopies(name))
 		planner.noteImages(name)
+		if problem := planner.describeInternalPorts(name); problem != "" {
+			planner.Note("%s", problem)
+		}
 		planner.Include(nextUp.files.NoteKeptFiles(name))
 	}
 	return planner.Notes

@@ -105,7 +105,10 @@ func (f *hostsFile) addOptions(kind, key string, words []string, line int) error
 	allowed := []string{cnm.OptOneInterface, OptLocal}
 	options := &f.networkOptions
 	if kind == "service" {
-		allowed = []string{OptDockerAPI, OptStartFirst, OptRollback, OptPreferLocal, OptDNSRR, OptNamed, OptParallelism + "=N", OptPlainData + "=PATH"}
+		allowed = []string{
+			OptDockerAPI, OptStartFirst, OptRollback, OptPreferLocal, OptDNSRR, OptNamed, OptBypassFirewall,
+			OptParallelism + "=N", OptPlainData + "=PATH",
+		}
 		options = &f.serviceOptions
 	}
 

@@ -35,6 +35,8 @@ func (p *Project) checkServiceOptions() (problems []error) {
 		} else if o.option == OptDockerAPI && !slices.ContainsFunc(p.Services[o.key].Volumes, IsDockerSocket) {
 			problems = append(problems, lineError(p.FileName(), o.line,
 				"service %q mounts no docker.sock to replace; if it asks a socket proxy, name that service", o.key))
+		} else if o.option == OptBypassFirewall && len(p.Services[o.key].Ports) == 0 {
+			problems = append(problems, lineError(o.line, "service %q publishes no ports; remove %s", o.key, OptBypassFirewall))
 		} else {
 			problems = append(problems, p.checkPlainData(o))
 		}
@@ -113,6 +115,10 @@ func (p *Project) ParallelismOf(s types.ServiceConfig) (hosts uint64, isSet bool
 
 	return *s.Deploy.UpdateConfig.Parallelism, true
 }
+
+// OptBypassFirewall is a service's option in compose.hosts. With it, the user agrees that dnet publishes the service's ports
+// past the input rules of a host whose dockerd has iptables off.
+const OptBypassFirewall = "bypass-firewall"
 
 // OptPreferLocal is a service's option in compose.hosts, which gives its containers the label LabelPreferLocal.
 const OptPreferLocal = "prefer-local"

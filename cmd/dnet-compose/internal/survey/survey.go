@@ -12,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
 )
 
 // Survey is the state of the hosts before a command.
@@ -93,6 +94,8 @@ type Facts struct {
 	// records of all projects say, if the files say nothing. Both are empty without the line "project: directory".
 	Ownership      mounted.Ownership
 	RecordedClaims []mounted.Claim
+	// PortSettings are the settings of its dockerd that decide who can reach a published port.
+	PortSettings dockerapi.PortSettings
 	// Files answers Survey.FileQuery. It is nil for the host of the command, and for one that cannot receive files.
 	Files *mounted.Report
 }

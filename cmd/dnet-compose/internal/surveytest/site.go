@@ -13,6 +13,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
 )
 
 // Site is a cluster of three hosts: "a", "b" and "c". The command runs on host "a". Host "c" is not listed in compose.hosts.
@@ -30,6 +31,7 @@ func NewSite() *Site {
 			Name: name, ID: name, SSH: []string{name}, Version: "0.6.0~git1", DockerVersion: "28.5.2+dfsg", Networks: []survey.Network{{Name: "proxy", Driver: "bridge"}},
 			Paths:  map[string]survey.PathKind{"/srv/app/conf": survey.Directory, "/srv/app/key": survey.File, "/srv/app/files": survey.Missing},
 			Images: WithImage("x"), IsLocal: name == "a", Files: &mounted.Report{}, BridgeDefaults: map[string]string{},
+			PortSettings: dockerapi.PortSettings{Known: true},
 		})
 	}
 	s.A, s.B, s.Hosts, s.LocalPaths = s.Hosts[0], s.Hosts[1], s.Hosts[:2], s.Hosts[0].Paths
