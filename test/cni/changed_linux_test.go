@@ -70,8 +70,8 @@ func TestAnotherDriver(t *testing.T) {
 		k := m.container()
 		parent := func(mode string) object { return object{"driver": "macvlan", "master": "parent0", "mode": mode} }
 		m.attach(k, list("pods", "10.85.0.0/24", nil), "10.85.0.2")
-		m.attach(k, list("pods", "10.85.0.0/24", parent("bridge")), "10.85.0.1")
-		m.attach(k, list("lan", "10.86.0.0/24", parent("passthru")), "10.86.0.1")
+		m.attach(k, list("pods", "10.85.0.0/24", parent("bridge")), "10.85.0.2")
+		m.attach(k, list("lan", "10.86.0.0/24", parent("passthru")), "10.86.0.2")
 		m.attach(k, list("pods", "10.86.0.0/24", nil), "10.86.0.2")
 		m.must(m.call("GC", key{}, nil))
 	})
