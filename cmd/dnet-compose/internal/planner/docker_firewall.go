@@ -94,7 +94,7 @@ func (p *planner) checkFirewallOff(h *survey.Facts, service string, taken []take
 func (p *planner) warnOfIPv6Clients(h *survey.Facts, s types.ServiceConfig, taken []takenPort) {
 	i := slices.IndexFunc(taken, func(t takenPort) bool { return t.isNew && t.ipv6 && t.Address == "" })
 	if h.PortSettings.NoProxy && i >= 0 && !p.hasIPv6DefaultRoute(h, s) {
-		p.Warn("service %q: Docker on %s has userland-proxy off, so it serves no IPv6 clients, but dnet does at %s; "+
+		p.Warn("service %q: Docker on %s has userland-proxy off, so it serves no IPv6 clients, but %s will get them from dnet; "+
 			"to prevent that, publish the port at %s", s.Name, h.Name, taken[i], project.AnyIPv4)
 	}
 }
