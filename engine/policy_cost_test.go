@@ -20,7 +20,7 @@ func plannedContainers(t *testing.T, e *engine.Engine, networkID string, policy 
 	t.Helper()
 	was := e.View().Network(networkID)
 	is := *was
-	is.Policies = append([]engine.Policy{policy}, was.Policies...)
+	is.Policies = append([]engine.Policy{policy}, was.Policies...) // its name sorts first
 	is.NumberPolicies(e.View())
 	change := &cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Was: was, Is: &is}}}
 	if err := engine.CoreOf(e).Commit(t.Context(), change); err != nil {

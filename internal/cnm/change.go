@@ -78,6 +78,8 @@ type Change struct {
 	Applied netstate.Changes
 
 	backends []*Endpoint
+	// egressSelected is nil until [EgressSandboxIDs] fills it in.
+	egressSelected []string
 
 	during        []func(context.Context) error
 	beforePublish []func(context.Context) error

@@ -10,26 +10,46 @@ import (
 // This file finds the containers that a change of policies concerns, so that its cost does not depend on the other
 // containers' policies.
 
-// ChangedPolicies returns the policies that only one of a network's two records has. An edited policy is listed in both
-// versions.
+// ChangedPolicies returns the policies that only one of a network's two records has. A policy with other rules is listed in
+// both versions.
 func ChangedPolicies(pair Pair[Network]) (changed []*Policy) {
 	if pair.Was == pair.Is {
 		return nil
 	}
-
-	old := make(map[string]*Policy)
-	for i := 0; pair.Was != nil && i < len(pair.Was.Policies); i++ {
-		old[pair.Was.Policies[i].Name] = &pair.Was.Policies[i]
+	var was, is []Policy
+	if pair.Was != nil {
+		was = pair.Was.Policies
 	}
-	for i := 0; pair.Is != nil && i < len(pair.Is.Policies); i++ {
-		p := &pair.Is.Policies[i]
-		if reflect.DeepEqual(old[p.Name], p) {
-			delete(old, p.Name)
-		} else {
-			changed = append(changed, p)
+	if pair.Is != nil {
+		is = pair.Is.Policies
+	}
+
+	// Both lists are sorted by name. If they were not, the result would only have more policies.
+	for len(was)+len(is) > 0 {
+		switch {
+		case len(was) > 0 && len(is) > 0 && hasSameRules(&was[0], &is[0]):
+			was, is = was[1:], is[1:]
+		case len(is) == 0 || (len(was) > 0 && was[0].Name <= is[0].Name):
+			changed = append(changed, &was[0])
+			was = was[1:]
+		default:
+			changed = append(changed, &is[0])
+			is = is[1:]
 		}
 	}
-	return slices.AppendSeq(changed, maps.Values(old))
+	return changed
+}
+
+// hasSameRules reports whether two policies lead to the same firewall rules.
+func hasSameRules(p, q *Policy) bool {
+	if p.Name != q.Name || p.Number != q.Number || !maps.Equal(p.To, q.To) || !slices.Equal(p.Ports, q.Ports) {
+		return false
+	}
+
+	samePeer := func(a, b PolicyPeer) bool {
+		return a.Everybody == b.Everybody && a.Network == b.Network && a.Prefix == b.Prefix && maps.Equal(a.Labels, b.Labels)
+	}
+	return slices.EqualFunc(p.From, q.From, samePeer) && (p.Egress == q.Egress || reflect.DeepEqual(p.Egress, q.Egress))
 }
 
 // PolicyIndex finds the policies whose selector, Policy.To, matches a container, without trying each policy. The zero
@@ -108,13 +128,19 @@ func ChangedEgressPolicies(pair Pair[Network]) []*Policy {
 
 // EgressSandboxIDs returns the sorted IDs of the sandboxes for which a change may alter the result of [EgressOf]: those
 // of the change itself, and those that a created, edited or deleted egress policy may select.
+//
+// The second group is found once for each change. The policy feature's lock keeps it valid until the change is committed.
 func EgressSandboxIDs(v *View, c *Change) []string {
-	ids := c.SandboxIDs()
-	for _, pair := range c.Networks {
-		if pair.Was != nil && pair.Is != nil {
-			ids = append(ids, SandboxesSelectedBy(v, pair.Is.ID, ChangedEgressPolicies(pair))...)
+	if c.egressSelected == nil {
+		c.egressSelected = []string{}
+		for _, pair := range c.Networks {
+			if pair.Was != nil && pair.Is != nil {
+				c.egressSelected = append(c.egressSelected, SandboxesSelectedBy(v, pair.Is.ID, ChangedEgressPolicies(pair))...)
+			}
 		}
 	}
+
+	ids := append(c.SandboxIDs(), c.egressSelected...)
 	slices.Sort(ids)
 	return slices.Compact(ids)
 }
