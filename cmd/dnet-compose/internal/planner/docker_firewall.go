@@ -86,7 +86,7 @@ func (p *planner) checkFirewallOff(h *survey.Facts, service string, taken []take
 
 	p.WarnOrRefuse(len(added) == 0, "service %q: Docker on %s has %s off, so that the host's firewall decides about its ports, "+
 		"but dnet's DNAT for %s bypasses that firewall; to leave them to Docker, %s; to open them, add to %s: service %[1]s: %[7]s",
-		service, h.Name, h.PortSettings.FirewallOff(exposed[0].ipv6), lists.Join(ports), advice, project.FileName, project.OptBypassFirewall)
+		service, h.Name, h.PortSettings.FirewallOff(exposed[0].ipv6), lists.Join(ports), advice, p.project.FileName(), project.OptBypassFirewall)
 }
 
 // warnOfIPv6Clients warns if a port gets IPv6 clients for the first time. Without docker-proxy, Docker has none for a
