@@ -1,10 +1,13 @@
 package deploy
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/binaries"
 )
 
 // TestUnlikeMachines deploys, rolls back and backs up from two machines in turn. The laptop has Compose 5, a proxy, a default
@@ -91,4 +94,42 @@ func TestUnlikeMachines(t *testing.T) {
 	if now := laptop.run(snapshot) + runner.run(snapshot); now != ownEngines {
 		t.Errorf("the machines' own engines have changed from\n%s\nto\n%s", ownEngines, now)
 	}
+}
+
+// TestLaptopAfterAnUpgrade upgrades a laptop whose previous release has deployed a project with another Compose. The new client
+// recreates nothing, leaves a record that the previous one reads, keeps other projects out of the directory, and logs in once.
+func TestLaptopAfterAnUpgrade(t *testing.T) {
+	kerneltest.NeedLong(t)
+	const previous = "PATH=/var/lib/programs:$PATH "
+
+	hosts := newFleet(t, 1)
+	image(t, hosts[0], "box", "one")
+	server := project{fleet: hosts, t: t, name: "unlike"}
+	server.run("rm -r ./*; chmod 700 .")
+
+	machine := newLaptop(t, hosts)
+	check(t, os.CopyFS(filepath.Join(machine.Dir, "programs"), os.DirFS(binaries.Previous(t))))
+	laptop := checkOut(t, machine, "alice", "unlike", "host1 web db")
+	laptop.run("cp production.env .env")
+
+	useCompose(t, machine, "compose")
+	laptop.run(previous + "dnet compose up db; dnet compose exec -T db sh -c 'echo order >/data/rows'")
+	database := server.run("docker ps --quiet")
+
+	useCompose(t, machine, "runner-compose")
+	laptop.fails("dnet compose -p staging up --yes db", "belongs to project unlike")
+	laptop.run("printf '\\nproject: name unlike' >>compose.hosts; dnet compose up db", "changed: none")
+	laptop.run("cd /; "+previous+"dnet --host ssh://host1 compose -p unlike ps --quiet", database)
+
+	laptop.run("VERSION=2 dnet compose up db")
+	before := server.logins(hosts[0])
+	laptop.run("dnet compose rollback db")
+	if count := server.logins(hosts[0]) - before; count != 1 {
+		t.Errorf("a rollback logs in %d times", count)
+	}
+
+	// A renamed project follows the advice, except that it starts only its database.
+	output := laptop.fails("sed -i 's/name unlike/name store/' compose.hosts; dnet compose up db")
+	laptop.run(findAdvice(t, output, "dnet: 1. ") + "; " + findAdvice(t, output, "dnet: 2. ") + "; " + findAdvice(t, output, "dnet: 3. ") + " db")
+	laptop.fails("dnet compose -p unlike up --yes db", "belongs to project store")
 }

@@ -245,6 +245,16 @@ func TestLocalImagesFromLaptop(t *testing.T) {
 	})
 }
 
+func TestPushFromTheBuilder(t *testing.T) {
+	withShop(t, func(s *fakeSite) {
+		s.place("services: {web: {build: ., image: own}, db: {image: app}}", "host1 db;host2 web;host3 web")
+		s.succeeds("build", "host2: build web")
+
+		s.succeeds("push")
+		s.did("host2 pushes own")
+	})
+}
+
 func TestAdviceFromLaptopNamesAHost(t *testing.T) {
 	withShop(t, func(s *fakeSite) {
 		s.host("host1").worker = true

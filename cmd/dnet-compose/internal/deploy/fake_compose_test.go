@@ -150,6 +150,9 @@ func (c *fakeCompose) do(ctx context.Context, verb string, s types.ServiceConfig
 		return err
 	case "build":
 		return c.build(ctx, image)
+	case "push":
+		c.site.note("%s pushes %s", c.host.name, image)
+		return nil
 	}
 	for _, one := range c.of(s) {
 		switch {
