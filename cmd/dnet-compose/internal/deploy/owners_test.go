@@ -68,8 +68,11 @@ func TestDirectoryBelongsToOneProject(t *testing.T) {
 
 func TestRenamedProjectTakesTheDirectoryOver(t *testing.T) {
 	withOwner(t, func(s *fakeSite) {
+		s.place(strings.Replace(lonely, "services: {", "services: {web: {image: app, network_mode: none}, ", 1), "host2 web;host3 db")
+		s.succeeds("up") // the second host needs no directory
+
 		s.rename("store")
-		s.fails("up", "1. dnet compose --project-name=app down", "host3 'echo store | tee /srv/app/.dnet-compose-project'")
+		s.fails("up", "1. dnet compose --project-name=app down", "2. ssh -T -o RemoteCommand=none host3 'echo store | tee /srv/app/.dnet-compose-project'")
 
 		s.rename("app")
 		s.succeeds("down")

@@ -116,7 +116,7 @@ func (p *Planner) listHandOverCommands(other rival, hosts []*survey.Facts) []str
 	former.Selectors = append(former.Selectors, "--project-name="+other.project)
 
 	commands := []string{former.Command("down", "--remove-orphans")}
-	for _, h := range hosts {
+	for _, h := range lists.Filter(hosts, func(h *survey.Facts) bool { return h.Ownership.Exists }) {
 		write := lists.CommandLine("tee", path.Join(other.directory, mounted.OwnersFile))
 		if h.Ownership.Sudo {
 			write = "sudo " + write
