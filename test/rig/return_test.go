@@ -110,6 +110,23 @@ func TestReplicasGetTheirOwnAddressesBack(t *testing.T) {
 	})
 }
 
+func TestContainerGetsItsLatestAddressBack(t *testing.T) {
+	runHolding(t, func(s *holdSite) {
+		first := s.report(s.begin(""), "api-1", "web")
+		s.there.Stop()
+		stop(s.Cluster, first)
+		api := s.report(s.begin(cnm.NobodyReturns), "api-1", "web")
+		s.wantSame("after a wrong prediction, the container", first, api, false)
+
+		for range 8 { // the holds are in a map
+			stop(s.Cluster, api)
+			next := s.report(s.begin("api-1"), "api-1", "web")
+			s.wantSame("the restarted container", api, next, true)
+			api = next
+		}
+	})
+}
+
 func TestContainerGetsItsAddressAfterAPowerCut(t *testing.T) {
 	runHolding(t, func(s *holdSite) {
 		api := s.report(s.begin(""), "api-1", "web")

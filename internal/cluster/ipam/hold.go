@@ -103,10 +103,7 @@ func (l *Ledger) Holders(n *cnm.Network) (out []string) {
 func (l *Ledger) heldFor(r cnm.AddressRequest) (newest key, held *claim) {
 	for at, c := range l.claims {
 		fits := at.Pool == r.PoolID && c.state != used && c.hold.lasts() && c.hold.holder == r.Holder
-		if fits && c.hold.isExpectedBy(r) {
-			return at, c
-		}
-		if fits && (held == nil || c.hold.order > held.hold.order) {
+		if fits && (held == nil || c.hold.precedes(held.hold, r)) {
 			newest, held = at, c
 		}
 	}

@@ -36,6 +36,15 @@ func (h hold) isExpectedBy(r cnm.AddressRequest) bool {
 	return h.identity.IsComplete() && r.Returning == h.identity.Name
 }
 
+// precedes reports whether a request should get this hold's address rather than another's. A container that has lost an address
+// has two holds for a while, and its clients know the more recent one.
+func (h hold) precedes(other hold, r cnm.AddressRequest) bool {
+	if h.isExpectedBy(r) != other.isExpectedBy(r) {
+		return h.isExpectedBy(r)
+	}
+	return h.order > other.order
+}
+
 // mayBeFor is like isExpectedBy, but is also true for a request without a prediction.
 func (h hold) mayBeFor(r cnm.AddressRequest) bool {
 	return h.isExpectedBy(r) || (h.identity.IsComplete() && r.Returning == "")
