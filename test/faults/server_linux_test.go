@@ -94,7 +94,9 @@ func applicationFaults() []fault {
 		first: []finding{{1, "service-backends", `"api.shop" has no ready backend`}, {2, "service-backends", `"api.shop" has no ready backend`}},
 	}, {
 		name: "docker-hangs", cause: "Docker hangs",
-		do: on(2, "kill -STOP $(cat /run/docker.pid)"), undo: on(2, "kill -CONT $(cat /run/docker.pid)"),
+		do: on(2, "kill -STOP $(cat /run/docker.pid)"),
+		// nsenter stops together with its child, and continues it again.
+		undo:  func(t *testing.T, s *site) { check(t, s.hosts[2].Dockerd.Process.Signal(syscall.SIGCONT)) },
 		first: []finding{{2, "runtimes", "Docker has not answered within"}},
 	}, {
 		name: "docker-stopped", cause: "Docker is stopped on the server's host",
