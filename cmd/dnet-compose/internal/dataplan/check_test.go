@@ -26,6 +26,8 @@ type scene struct {
 	//
 	//	HOST has SOURCE                  HOST lacks PATH                   HOST links PATH PATH
 	//	HOST marks SOURCE [PROJECT]      HOST runs SERVICE [SOURCE[:ro]]   HOST shares VOLUME
+	//	HOST fills SOURCE                HOST empties SOURCE               HOST unlabels (its volume)
+	//	HOST renews (its container)      HOST balances (likewise)          HOST suspends (likewise, as a move does)
 	//	HOST STATE SERVICE SOURCE [TARGET|ro|-] [unseen]
 	//
 	// The last is an entry of the record. Its target is /data by default, and "-" is none, as release 0.9.0 writes it.
@@ -33,6 +35,8 @@ type scene struct {
 }
 
 const (
+	anonymous = "0123456789012345678901234567890123456789012345678901234567890123"
+
 	withPath   = `{db: {image: x, volumes: ["./data:/data"]}}`
 	withBackup = `{db: {image: x, volumes: ["data:/data"]}, backup: {image: x, profiles: [tools], volumes: ["data:/in:ro"]}}`
 	withReader = `{db: {image: x, volumes: ["data:/data"]}, view: {image: x, volumes: ["data:/data:ro"]}}`
@@ -54,6 +58,7 @@ func (c scene) build(t *testing.T) (*project.Project, *surveytest.Site) {
 	s.Record.Outline = &versions.Outline{Directory: "/old"}
 	for _, h := range s.Hosts {
 		h.Storage.Places = map[string]datamove.Place{}
+		h.Data = map[string]datamove.Info{}
 	}
 
 	for fact := range strings.SplitSeq(c.facts, ";") {
@@ -79,14 +84,27 @@ func addFact(s *surveytest.Site, host, verb string, words []string) {
 	case "links":
 		h.Storage.Places[words[0]] = datamove.Place{Exists: true, Resolved: words[1]}
 	case "shares":
-		h.Volumes = append(h.Volumes, survey.Volume{Name: words[0], Driver: "local", Options: map[string]string{"type": "nfs"}})
+		h.Volumes = append(h.Volumes, survey.Volume{Name: words[0], Driver: "local", Mountpoint: "/nfs", Options: map[string]string{"type": "nfs"}})
 	case "marks":
 		mark := &datamove.Mark{Project: cmp.Or(words[1], "app"), Time: time.Now().Add(-time.Hour), Successor: "c"}
 		h.Storage.Places[addData(h, words[0])] = datamove.Place{Exists: true, Mark: mark}
+	case "fills", "empties":
+		h.Data[addData(h, words[0])] = datamove.Info{IsVacant: verb == "empties", Bytes: 1}
+	case "unlabels":
+		h.Volumes[0].Labels = nil
+	case "renews":
+		h.Containers[0].Created++
+	case "balances":
+		h.Containers[0].Labels[project.LabelService] = "db"
+	case "suspends":
+		h.Containers[0].Names[0] = survey.MovingName(h.Containers[0].Names[0], survey.RestartPolicy{})
 	case "runs":
 		addContainer(h, words[0], words[1])
 	default:
 		entry := versions.Copy{Service: words[0], Location: locate(words[1]), HostID: host, Host: host, State: versions.State(verb), Successor: "c"}
+		if entry.Volume == anonymous {
+			entry.Target = "/data"
+		}
 		entry.IsReadOnly = words[2] == "ro"
 		if !entry.IsReadOnly && words[2] != "-" {
 			entry.Mount = cmp.Or(words[2], "/data")
@@ -105,7 +123,11 @@ func addData(h *survey.Facts, source string) string {
 		path = "/volumes/" + source
 	}
 	if path != source && h.FindVolume(source) == nil {
-		h.Volumes = append(h.Volumes, survey.Volume{Name: source, Driver: "local", Mountpoint: path, Labels: map[string]string{project.LabelProject: "app"}})
+		volume := survey.Volume{Name: source, Driver: "local", Mountpoint: path}
+		if source != anonymous {
+			volume.Labels = map[string]string{project.LabelProject: "app"}
+		}
+		h.Volumes = append(h.Volumes, volume)
 	}
 	if !h.Storage.Places[path].Exists {
 		h.Storage.Places[path] = datamove.Place{Exists: true, Resolved: path}
@@ -199,7 +221,6 @@ func TestMountGetsAnotherSource(t *testing.T) {
 	const moved = `refused: service "db" has its data in "/old/data" on b, and would get "/srv/app/data"...move the data...up --leave-data db`
 	const afterDown = "b live db /old/data; b has /old/data"
 	const renamed = `{db: {image: x, volumes: ["other:/data"]}}`
-	const anonymous = "0123456789012345678901234567890123456789012345678901234567890123"
 
 	runChecks(t, []checkCase{
 		{"after down", scene{withPath, "a;b db", afterDown}, "", moved},
@@ -264,6 +285,9 @@ func TestCopyOfTheSameName(t *testing.T) {
 		{"a service that is new to an old copy", scene{withReader, "a db;b view", "b superseded db data; b has data; a live db data; a has data"}, "up view", stale},
 		{"another service leaves its data", scene{withReader, "a db view;b", "b live db data; b has data"}, "up view", "refused:...would leave its data on b"},
 
+		{"a rollback starts no other service", scene{withReader, "a db view;b", "b runs view other"}, "rollback", ""},
+		{"its only host is left out", scene{"", "a;c db", "a runs db data"}, "", ""},
+
 		{"a mark", scene{"", "a;b db", "b marks data"}, "", stale},
 		{"a mark under a container", scene{"", "a;b db", "b marks data; b runs db data"}, "start", stale},
 		{"a mark that the record has missed", scene{"", "a;b db", "b marks data; b live db data /data unseen"}, "", stale},
@@ -316,6 +340,7 @@ func TestTaskGetsTheLiveCopy(t *testing.T) {
 		{"another directory", scene{paths, "a;b db", "b live db /old/data; b runs db /old/data"}, "[b]", "refused:", `refused:..."/old/data" on b, and would get`},
 		{"a third directory", scene{samePath, "a;b db", "b live db /x/data; b runs db /x/data"}, "[]", `refused:..."/x/data"`, `refused:..."/x/data"`},
 		{"its own volume elsewhere", scene{both, "a;b db", onB + "; a has other"}, "[b]", "refused:...is on b", "warning:...volume other on a"},
+		{"a host with only a part", scene{both, "a;b db", onB + "; a live web other; a has other; b live web other; b has other"}, "[b]", "refused:...is on b", ""},
 		{"no host has all", scene{both, "a;b db", onB + "; a live web other; a has other"}, "[]", "warning:...volume data on b", "warning:...volume other on a"},
 	} {
 		p, s := test.build(t)
@@ -337,13 +362,15 @@ func TestMoveSparesOtherUsers(t *testing.T) {
 	})
 
 	for facts, want := range map[string]string{
-		"b has data":                                               "[]",
-		"b superseded db data; b has data":                         "[/volumes/data]",
-		"b superseded db data; b runs report data:ro":              "[]",
-		"b superseded db data; b has data; b live view data":       "[]", // view is stopped and removed
-		"b superseded db data; b has data; b superseded view data": "[/volumes/data]",
-		"b superseded db data; b has data; b live view other":      "[/volumes/data]",
-		"b superseded db data; b has data; a live view data":       "[/volumes/data]",
+		"b has data":                       "[]",
+		"b superseded db data; b has data": "[/volumes/data]",
+		"b superseded db data; b has data; b runs report /volumes/data/sub:ro": "[]",
+		"b superseded db data; b has data; b runs report other":                "[/volumes/data]",
+		"b superseded db data; b runs report data:ro":                          "[]",
+		"b superseded db data; b has data; b live view data":                   "[]", // view is stopped and removed
+		"b superseded db data; b has data; b superseded view data":             "[/volumes/data]",
+		"b superseded db data; b has data; b live view other":                  "[/volumes/data]",
+		"b superseded db data; b has data; a live view data":                   "[/volumes/data]",
 	} {
 		p, s := scene{withReader, "a;b db view", onA + facts}.build(t)
 		planner := New(p, s.Survey, requestFor("move"))

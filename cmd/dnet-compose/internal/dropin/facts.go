@@ -200,9 +200,13 @@ func readRecord(ctx context.Context, projectName string) (*versions.Record, erro
 	local := agent.NewLocal()
 	defer local.Close()
 
-	part, err := local.ReadBlob(ctx, projectName, versions.PartBlob)
+	return readRecordFrom(ctx, local, projectName)
+}
+
+func readRecordFrom(ctx context.Context, blobs agent.Blobs, projectName string) (*versions.Record, error) {
+	part, err := blobs.ReadBlob(ctx, projectName, versions.PartBlob)
 	if err == nil && len(part) == 0 {
-		part, err = local.ReadBlob(ctx, projectName, versions.FirstRecordBlob)
+		part, err = blobs.ReadBlob(ctx, projectName, versions.FirstRecordBlob)
 	}
 	if err != nil || len(part) == 0 {
 		return nil, err

@@ -2,15 +2,19 @@ package dropin
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/httpapi"
@@ -98,18 +102,13 @@ func TestWhoRunsUpOnAHost(t *testing.T) {
 
 func TestNoticesAreReadFromDocker(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "s")
-	listener, err := net.Listen("unix", socket)
-	check(t, err)
-
-	docker := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	serve(t, socket, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/networks" || r.FormValue("filters") != `{"label":["dnet.notice.project=shop"]}` {
 			http.Error(w, "[]", http.StatusInternalServerError)
 			return
 		}
 		_, _ = fmt.Fprint(w, `[{"Labels": {"dnet.notice.data-hosts": "b c"}}]`)
-	})}
-	go docker.Serve(listener) //nolint:errcheck // Close ends it
-	defer docker.Close()      //nolint:errcheck // the test is over
+	})
 
 	if notices, err := readNoticesAt(t.Context(), socket, "shop"); err != nil || describeUse(notices) != "has its data on b, c" {
 		t.Errorf("got %+v, %v", notices, err)
@@ -117,4 +116,77 @@ func TestNoticesAreReadFromDocker(t *testing.T) {
 	if notices, err := readNoticesAt(t.Context(), socket, "other"); err == nil {
 		t.Errorf("an error counts as %+v", notices)
 	}
+}
+
+func TestProjectWithoutFiles(t *testing.T) {
+	t.Chdir(t.TempDir())
+	inUse := machine{notices: []versions.Notice{{Directory: "/srv/shop", HasContainers: true}}}
+
+	for line, toDnet := range map[string]bool{"compose -p shop down": true, "compose -p shop ps": true, "compose down": false} {
+		parsed := parseCommandLine(strings.Fields(line), true)
+		if v := decide(parsed.verb, gatherFacts(t.Context(), parsed, session{}, inUse.sources())); v.toDnet != toDnet {
+			t.Errorf("%s: got %+v", line, v)
+		}
+	}
+}
+
+func TestDaemonIsAsked(t *testing.T) {
+	socket := filepath.Join(t.TempDir(), "s")
+	t.Setenv("DNET_HOST", "unix://"+socket)
+
+	var isMember atomic.Bool
+	serve(t, socket, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		if strings.HasSuffix(r.URL.Path, "/networks") {
+			_ = json.NewEncoder(w).Encode([]httpapi.Network{{Name: "shop_default", Type: "overlay"}})
+			return
+		}
+		_ = json.NewEncoder(w).Encode([]httpapi.Host{{ID: "w", Self: isMember.Load(), Worker: true}, {ID: "a"}})
+	})
+
+	if got := askDaemon(t.Context(), "shop"); !got.isOutside {
+		t.Errorf("outside of a cluster: %+v", got)
+	}
+
+	isMember.Store(true)
+	if got := askDaemon(t.Context(), "shop"); got.isOutside || got.hostID != "w" || !got.hasNetwork || got.doubt == "" {
+		t.Errorf("on a worker: %+v", got)
+	}
+}
+
+// storedBlobs is a state directory, by the name of the blob.
+type storedBlobs struct {
+	agent.Blobs
+	texts map[string]string
+}
+
+func (b storedBlobs) ReadBlob(_ context.Context, _, name string) ([]byte, error) {
+	return []byte(b.texts[name]), nil
+}
+
+func TestRecordIsRead(t *testing.T) {
+	part, err := versions.NewRecord().Part(nil)
+	check(t, err)
+
+	// want says whether there is a record, and whether there is an error.
+	for want, texts := range map[string]map[string]string{
+		"false false": nil,
+		"true false":  {versions.PartBlob: string(part), versions.FirstRecordBlob: "damaged"},
+		"false true":  {versions.FirstRecordBlob: "damaged"},
+	} {
+		record, err := readRecordFrom(t.Context(), storedBlobs{texts: texts}, "shop")
+		if got := fmt.Sprint(record != nil, err != nil); got != want {
+			t.Errorf("%v: got %+v, %v", texts, record, err)
+		}
+	}
+}
+
+// serve answers HTTP requests on a Unix socket until the test ends.
+func serve(t *testing.T, socket string, handler http.HandlerFunc) {
+	listener, err := net.Listen("unix", socket)
+	check(t, err)
+
+	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: handler}}
+	server.Start()
+	t.Cleanup(server.Close)
 }
