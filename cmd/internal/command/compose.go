@@ -29,7 +29,7 @@ type ComposeCall struct {
 	Verb string
 	Args []string
 	// Target, Files, Directory and Project hold the flags that select the project.
-	Target string
+	Target    string
 	Files     []string
 	Directory string
 	Project   declaration.ComposeOptions

@@ -20,7 +20,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// LoginsFlag, as the first argument of dnet-compose, makes it print a LoginsAnswer: that of Projects.ReadLogins if a path
+// LoginsFlag is the first argument that makes dnet-compose print a LoginsAnswer: that of Projects.ReadLogins if a path
 // follows, and otherwise that of Projects.ListDeployedLogins.
 const LoginsFlag = "--logins"
 
