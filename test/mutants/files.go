@@ -9,7 +9,7 @@ func fileMutants() []mutant {
 	return []mutant{
 		{
 			name: "files: another container's writable mount protects no path",
-			file: composeDir + "/survey/mounts.go", from: `lists.AddOnce(&q.Writable, h.writableSources(c)...)`, to: "_ = c",
+			file: composeDir + "/survey/mounts.go", from: `lists.AddOnce(&q.Writable, sources...)`, to: "_ = sources",
 			test: testID{fileplan, "TestFileQuery"}, says: "the protected paths are",
 		},
 		{

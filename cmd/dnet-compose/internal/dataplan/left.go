@@ -197,7 +197,7 @@ func classifyMount(p *project.Project, h *survey.Facts, s types.ServiceConfig, m
 	// HoldsHostLocalData is false for any read-only mount too. But if the file has only now made the mount read-only,
 	// the container may have written to it.
 	isRemoteOrTemporary := len(declared) > 0 && !declared[0].ReadOnly && !p.HoldsHostLocalData(declared[0])
-	if !m.RW || isRemoteOrTemporary {
+	if !m.RW || isRemoteOrTemporary || p.CountsAsReadOnly(m.Source) {
 		return project.DataLocation{}, false
 	}
 

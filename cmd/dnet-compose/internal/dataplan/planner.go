@@ -4,6 +4,7 @@ package dataplan
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -34,7 +35,13 @@ type Planner struct {
 
 // New returns a planner for one command.
 func New(p *project.Project, s survey.Survey, r plan.Request) *Planner {
-	copies := addMarkedCopies(p, s, readCopies(p, s.Record))
+	// The record lists configuration too, in case a container writes there. The checks leave it out.
+	configuration := s.ListSureConfiguration(p)
+	p = p.WithReadOnly(configuration)
+
+	copies := slices.DeleteFunc(addMarkedCopies(p, s, readCopies(p, s.Record)), func(entry versions.Copy) bool {
+		return slices.Contains(configuration, entry.Path)
+	})
 
 	return &Planner{project: p, Survey: s, Request: r, copies: copies, toDescribe: map[string][]string{}}
 }

@@ -181,7 +181,12 @@ func Settle(p *project.Project, s survey.Survey, r plan.Request) versions.Copies
 		}
 	}
 
-	return copies
+	// Unchanged configuration that a service has left is no stale data.
+	configuration := s.ListSureConfiguration(p)
+
+	return slices.DeleteFunc(copies, func(entry versions.Copy) bool {
+		return entry.State == versions.Superseded && slices.Contains(configuration, entry.Path) && s.FindByID(entry.HostID) != nil
+	})
 }
 
 // adoptMountedCopies makes the copies that a service mounts on a host its only live ones there.

@@ -77,6 +77,7 @@ func (d Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCod
 	env.machineID = sync.OnceValue(agent.MachineID)
 	env.readCommit = mounted.ReadCommit
 	env.findCommit = mounted.FindCommit
+	env.readTracking = mounted.ReadTracking
 
 	return console.SplitExitStatus(findAndPerform(ctx, call, env, fleet.System{Scratch: scratch, Logins: logins}))
 }
@@ -142,6 +143,8 @@ type environment struct {
 	readCommit func(ctx context.Context, directory string) string
 	// findCommit tells whether the commit of a directory includes another.
 	findCommit func(ctx context.Context, directory, commit string) (mounted.Ancestry, error)
+	// readTracking tells which files of some mounts Git tracks.
+	readTracking func(ctx context.Context, directory string, roots []string) mounted.Tracking
 	// hadDefaultPlatform is true if the user has exported a default platform, which release 0.9.0 passed on to Compose.
 	hadDefaultPlatform bool
 	// scratch is a private directory for the overrides.
@@ -199,6 +202,7 @@ func newJob(call command.ComposeCall, loaded *source, env environment) *job {
 		Local:          j.local,
 		Daemon:         call.Daemon,
 		RunsUsersExecs: call.Verb == "exec" || call.Verb == "with",
+		ReadTracking:   j.readTracking,
 		MachineID:      j.machineID,
 		WorkingDir:     loaded.WorkingDir,
 	})

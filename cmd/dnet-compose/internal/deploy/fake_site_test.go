@@ -455,6 +455,7 @@ func (s *fakeSite) run(verb string, words ...string) (output string, _ error) {
 	perform := func(found *source) error {
 		env := environment{programs: s, local: local, scratch: s.scratch, signals: s.signals}
 		env.machineID = func() string { return s.localHost().name }
+		env.readTracking = s.readTracking
 		env.readCommit = func(context.Context, string) string { return s.commit }
 		env.findCommit = func(_ context.Context, _, commit string) (mounted.Ancestry, error) {
 			return s.ancestry[commit], s.gitError

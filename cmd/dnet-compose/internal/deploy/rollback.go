@@ -173,11 +173,19 @@ func (r *rollback) findReasonToStay(service string, isNamed bool) string {
 		return "its last change has left its version as it was, because secrets, networks and placement do not go back"
 	case !isNamed && runsAsJob:
 		return isJob + "; if it is meant to keep running, run: " + byName
-	case !isNamed && from.MayHaveConvertedData(to):
+	case !isNamed && r.withPresentData(service, from).MayHaveConvertedData(to):
 		return "its new version may have converted its data; if it has not, run: " + byName + r.project.SuggestPlainData(service)
 	default:
 		return ""
 	}
+}
+
+// withPresentData returns a service's current version, which has data too if a container has written to its configuration since.
+func (r *rollback) withPresentData(service string, current *versions.Version) *versions.Version {
+	present := *current
+	present.HasData = present.HasData || slices.ContainsFunc(current.Mounts, r.hasBecomeData)
+
+	return &present
 }
 
 // addService plans the return of a service to its previous version, which must exist, on each of its hosts. It
@@ -360,7 +368,7 @@ func (r *rollback) newRestoringJob(ctx context.Context, services []string) (*job
 	restore := *j
 	restore.options = j.options.ForRollback(services, r.pinCopies)
 	restore.source = earlier
-	restore.project = earlier.placed.WithRollback(r.layout)
+	restore.project = earlier.placed.WithRollback(r.layout).WithConfiguration(j.project.Configuration)
 	restore.compose = j.compose.WithProject(earlier.Project, restore.project)
 
 	return &restore, nil

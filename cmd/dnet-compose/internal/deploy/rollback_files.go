@@ -64,10 +64,19 @@ func (r *rollback) findChangedMounts(
 	}
 
 	changed := lists.Filter(version.Mounts, func(m versions.Mount) bool {
+		if r.hasBecomeData(m) { // a pin would hide what a container has written
+			r.WarnOnce("%s does not go back, because a container has written there", m.Root)
+			return false
+		}
 		return report.Trees[m.Root].Checksum(m.Root, query.Data) != m.Sum || !mounted.Below(m.Root, query.Directory)
 	})
 
 	return changed, nil
+}
+
+// hasBecomeData reports whether a mount that was configuration is now data.
+func (r *rollback) hasBecomeData(m versions.Mount) bool {
+	return slices.Contains(r.project.WritablePaths(), m.Root)
 }
 
 // addReplica plans the rollback of a service on one host, in r.layout. It notes whether the containers can stay as they

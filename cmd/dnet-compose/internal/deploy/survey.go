@@ -5,6 +5,7 @@ import (
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/override"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/planner"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/surveyor"
@@ -24,6 +25,7 @@ func (j *job) surveyAndRender(ctx context.Context, want surveyor.Scope, rendered
 	want.Without = j.options.Without
 	want.OwnImages = j.options.LocalImages
 	want.IsDryRun = j.options.DryRun
+	want.Configuration = j.options.Kind == plan.Restore
 
 	var composeVersion string
 	err := fanout.Run(
@@ -41,6 +43,7 @@ func (j *job) surveyAndRender(ctx context.Context, want surveyor.Scope, rendered
 		},
 	)
 	found.ComposeVersion = composeVersion
+	j.project = j.project.WithConfiguration(found.Configuration)
 	if err != nil || want.Again {
 		return found, err
 	}

@@ -10,11 +10,12 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 )
 
-// Many projects mount their configuration without ":ro". Such a mount may hold data, and gets no files.
+// Many projects mount their configuration without ":ro". Unless such a mount is project.Configuration, it may hold data, and gets
+// no files.
 
 // listUndeployed returns the files of a writable mount that may be configuration, and that differ on a host.
 func (p *Planner) listUndeployed(h *survey.Facts, root string) []string {
-	configuration := lists.Map(p.Configuration[root], func(name string) string { return filepath.Join(h.Files.Trees[root].Real, name) })
+	configuration := lists.Map(p.TrackedFiles[root], func(name string) string { return filepath.Join(h.Files.Trees[root].Real, name) })
 
 	return lists.Filter(mounted.Differing(p.Files, h.Files, root), func(path string) bool { return slices.Contains(configuration, path) })
 }

@@ -22,7 +22,7 @@ func TestWritableConfigurationThatDiffers(t *testing.T) {
 	s := surveytest.NewSite()
 	s.Files = withSum("new")
 	s.B.Files = withSum("old")
-	s.Configuration = map[string][]string{root: {"site.conf"}}
+	s.TrackedFiles = map[string][]string{root: {"site.conf"}}
 
 	placed := surveytest.Place(t, projecttest.Load(t, `services: {web: {image: x, volumes: ["./conf:/conf"]}}`), "a;b web")
 	planner := New(placed, s.Survey, plan.Request{})

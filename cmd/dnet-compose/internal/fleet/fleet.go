@@ -14,6 +14,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/console"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
@@ -65,6 +66,9 @@ type Config struct {
 	Daemon *client.Client
 	// RunsUsersExecs is true if the command runs the user's programs in containers, and not only Compose's hooks.
 	RunsUsersExecs bool
+
+	// ReadTracking is mounted.ReadTracking on this machine.
+	ReadTracking func(ctx context.Context, directory string, roots []string) mounted.Tracking
 
 	// These matter only in a checkout. MachineID identifies this machine, and WorkingDir is the project's directory as
 	// Compose sees it here.

@@ -39,7 +39,7 @@ func (p *Planner) findProtectedImage(g *imageGroup, service string) *candidate {
 
 	// HasVolumes covers a VOLUME in the image. An image that was sent from another host may have lost its registry
 	// digest, so the local image under the tag is evidence of a pull too.
-	hasData := slices.ContainsFunc(p.project.Services[service].Volumes, project.HoldsData) || current.HasVolumes
+	hasData := slices.ContainsFunc(p.project.Services[service].Volumes, p.project.HoldsDataNow) || current.HasVolumes
 	isPulled := p.withKnownOrigin(current.Version).Pulled || p.hasPulledTag(g, p.LocalHost())
 	if !hasData || !isPulled {
 		return nil
@@ -149,7 +149,7 @@ func (p *Planner) hasUnrecordedData(h *survey.Facts, service string) bool {
 func (p *Planner) hasStoredData(h *survey.Facts, service string) bool {
 	return slices.ContainsFunc(p.project.Services[service].Volumes, func(v types.ServiceVolumeConfig) bool {
 		kind := h.Paths[v.Source]
-		return project.HoldsData(v) && (h.HasVolume(p.project, v) || kind == survey.Directory || kind == survey.File)
+		return p.project.HoldsDataNow(v) && (h.HasVolume(p.project, v) || kind == survey.Directory || kind == survey.File)
 	})
 }
 

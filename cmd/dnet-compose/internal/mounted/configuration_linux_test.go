@@ -8,12 +8,12 @@ import (
 	"testing"
 )
 
-func TestListConfiguration(t *testing.T) {
+func TestReadTracking(t *testing.T) {
 	const files = `mkdir -p conf/sub uploads data; touch site.conf local.conf conf/a conf/sub/b conf/cache uploads/.gitkeep data/rows; `
 
 	for script, want := range map[string]string{
-		files + "git init -q; git add site.conf conf/a conf/sub uploads": "map[conf:[a sub/b] site.conf:[.]]",
-		files: "map[local.conf:[.] site.conf:[.]]",
+		files + "git init -q; git add site.conf conf/a conf/sub uploads": "{map[conf:[a sub/b] site.conf:[.]] true [conf/cache data local.conf]}",
+		files: "{map[local.conf:[.] site.conf:[.]] false []}",
 	} {
 		directory := t.TempDir()
 		cmd := exec.Command("sh", "-ec", script)
@@ -26,7 +26,7 @@ func TestListConfiguration(t *testing.T) {
 		for name := range strings.FieldsSeq("site.conf local.conf conf uploads data missing") {
 			roots = append(roots, filepath.Join(directory, name))
 		}
-		if got := strings.ReplaceAll(fmt.Sprint(ListConfiguration(t.Context(), directory, roots)), directory+"/", ""); got != want {
+		if got := strings.ReplaceAll(fmt.Sprint(ReadTracking(t.Context(), directory, roots)), directory+"/", ""); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

@@ -132,6 +132,9 @@ type Query struct {
 	Mounts []string
 	// Data lists the project's writable mounts, which are left out of a tree that contains them.
 	Data []string
+	// StopsAtData describes only the top of a copied mount that has any file which no deployment has put there. That spares the
+	// checksums of a database.
+	StopsAtData bool
 	// Writable lists all paths that must not be written.
 	Writable []string
 }
@@ -244,7 +247,9 @@ func (s *Store) Scan(q Query) (Report, error) {
 		}
 
 		path := Resolve(root)
-		if slices.Contains(q.Copied, root) && Below(path, report.Directory) {
+		if q.StopsAtData && checksums.hasUnlistedFile(path, skipped) {
+			report.Trees[root] = Tree{Real: path, Entries: map[string]Entry{".": describe(path)}}
+		} else if slices.Contains(q.Copied, root) && Below(path, report.Directory) {
 			report.Trees[root] = checksums.annotate(scanTree(path, skipped, MaxFiles, MaxBytes))
 			parents = append(parents, ancestorsOf(path)...)
 		} else {

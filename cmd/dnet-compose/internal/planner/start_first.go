@@ -33,7 +33,8 @@ func (p *planner) updatesStartFirst(service string) bool {
 // writable volume or a port prevents that.
 func (p *planner) checkCanKeepOld(h *survey.Facts, service string) bool {
 	isWritable := func(m survey.Mount) bool {
-		return m.RW && !project.IsSystemPath(m.Source) && m.Type != types.VolumeTypeTmpfs && !p.project.IsPlainData(service, m.Destination)
+		isShareable := p.project.IsPlainData(service, m.Destination) || p.project.IsConfiguration(m.Source)
+		return m.RW && !project.IsSystemPath(m.Source) && m.Type != types.VolumeTypeTmpfs && !isShareable
 	}
 
 	// The file has no such obstacle, but a container may: from a VOLUME in its image, or from its earlier settings.

@@ -38,7 +38,7 @@ func PathsOverlap(one, other string) bool {
 
 // HostPath is a path of the host that a service mounts.
 type HostPath struct {
-	// Writable is true if the container may write to it, and created if Docker creates it when it is missing.
+	// Writable is true if the container may write to it and it is no Configuration. Created is true if Docker creates it when it is missing.
 	Writable, Created bool
 }
 
@@ -61,7 +61,7 @@ func (p *Project) MountedPaths(s types.ServiceConfig) map[string]HostPath {
 
 	for _, v := range s.Volumes {
 		isCreated := v.Type == types.VolumeTypeBind && v.Bind != nil && bool(v.Bind.CreateHostPath)
-		add(p.SourcePath(v), HostPath{Writable: !v.ReadOnly, Created: isCreated})
+		add(p.SourcePath(v), HostPath{Writable: !v.ReadOnly && !p.IsConfiguration(p.SourcePath(v)), Created: isCreated})
 	}
 	for _, secret := range s.Secrets {
 		add(p.Model.Secrets[secret.Source].File, HostPath{})
@@ -123,7 +123,7 @@ func (p *Project) LocalFileQuery(services []string) mounted.Query {
 		Directory: p.Directory(),
 		Copied:    p.CopiedMounts(services),
 		Mounts:    p.CopiedMounts(p.All()),
-		Data:      append(p.WritablePaths(), p.privatePaths()...),
+		Data:      slices.Concat(p.WritablePaths(), p.privatePaths(), p.Configuration.Untracked),
 		Writable:  p.WritablePaths(),
 	}
 }

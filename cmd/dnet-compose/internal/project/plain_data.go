@@ -57,9 +57,11 @@ func (f *hostsFile) IsPlainData(service, target string) bool {
 	return f.HasServiceOption(service, OptPlainData+"="+path.Clean(target))
 }
 
-// listOtherData returns the paths of a service's writable mounts that are not declared as plain data, and so may be a database.
+// listOtherData returns the paths of a service's writable mounts that are neither plain data nor configuration, and so may be a database.
 func (p *Project) listOtherData(s types.ServiceConfig) []string {
-	return lists.Filter(listTargets(lists.Filter(s.Volumes, HoldsData)), func(target string) bool { return !p.IsPlainData(s.Name, target) })
+	return listTargets(lists.Filter(s.Volumes, func(v types.ServiceVolumeConfig) bool {
+		return p.HoldsDataNow(v) && !p.IsPlainData(s.Name, v.Target)
+	}))
 }
 
 // SuggestPlainData returns a line, with a line break before it, that says how to declare a service's data as plain files. It

@@ -60,6 +60,9 @@ type Project struct {
 	Partial bool
 	// Rollback is empty unless the project has earlier versions of some services.
 	Rollback Rollback
+	// Configuration is empty until a survey has found it. readOnly is set by WithReadOnly.
+	Configuration Configuration
+	readOnly      []string
 	// Checkout is nil if the command runs on a host, and the project has the same path there as on the others.
 	Checkout *Checkout
 }

@@ -120,7 +120,7 @@ func (p *Project) RollsBack(service string) bool {
 
 // UnversionedPaths returns the paths that are never rolled back: the project's data and its secrets.
 func (p *Project) UnversionedPaths() []string {
-	paths := p.WritablePaths()
+	paths := slices.Concat(p.WritablePaths(), p.Configuration.Untracked)
 	for _, name := range lists.SortedKeys(p.Model.Secrets) {
 		if file := p.Model.Secrets[name].File; file != "" {
 			paths = append(paths, filepath.Clean(file))

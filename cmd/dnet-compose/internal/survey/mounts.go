@@ -7,6 +7,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 )
 
 // comparedMounts returns the mount sources on a host that are compared with the project's files, but not copied. A
@@ -17,7 +18,7 @@ func (s Survey) comparedMounts(p *project.Project, h *Facts, services []string) 
 	for _, name := range services {
 		hasContainer := slices.ContainsFunc(s.Hosts, func(other *Facts) bool { return other.HasContainerOn(p, name) })
 		for path, use := range p.MountedPaths(p.Services[name]) {
-			mayDiffer := p.Replicated(name) || len(s.Configuration[path]) > 0
+			mayDiffer := p.Replicated(name) || len(s.TrackedFiles[path]) > 0
 			isUncopiedOnReplica := mayDiffer && p.IsPlacedOn(h.Name, name) && !slices.Contains(copied, path)
 			mayHoldDataLeftBehind := use.Writable && !hasContainer && !p.IsPlacedOn(h.Name, name)
 			isComparable := mounted.Below(path, p.Directory()) || !project.IsHostSpecificPath(path)
@@ -37,7 +38,11 @@ func (s Survey) FileQuery(p *project.Project, h *Facts, services []string) mount
 
 	// A path that any container can write to, even one of another project, may hold data and must not be overwritten.
 	for _, c := range h.Containers {
-		lists.AddOnce(&q.Writable, h.writableSources(c)...)
+		sources := h.writableSources(c)
+		if c.Labels[project.LabelProject] == p.Name {
+			sources = slices.DeleteFunc(sources, p.IsConfiguration)
+		}
+		lists.AddOnce(&q.Writable, sources...)
 	}
 	return q
 }
@@ -88,4 +93,23 @@ func (h *Facts) FindWriter(paths ...string) string {
 		}
 	}
 	return ""
+}
+
+// ListSureConfiguration returns the configuration of which no host can have a changed copy: each host with a recorded copy, or
+// with a container that mounts it, is listed and has answered.
+func (s Survey) ListSureConfiguration(p *project.Project) []string {
+	var recorded versions.Copies
+	if s.Record != nil {
+		recorded = s.Record.Data
+	}
+
+	return lists.Filter(p.Configuration.Paths, func(path string) bool {
+		isOnAbsentHost := slices.ContainsFunc(recorded, func(entry versions.Copy) bool {
+			h := s.FindByID(entry.HostID)
+			return entry.Path == path && entry.State == versions.Live && (h == nil || h.Unlisted)
+		})
+		isOnUnlistedHost := slices.ContainsFunc(s.Hosts, func(h *Facts) bool { return h.Unlisted && h.UsesData(p, project.DataLocation{Path: path}) })
+
+		return !isOnAbsentHost && !isOnUnlistedHost
+	})
 }

@@ -28,8 +28,10 @@ type Survey struct {
 	Files      *mounted.Report
 	// LocalMarks has the marks of this machine's own copies of the project's writable paths. An entry may be nil.
 	LocalMarks map[string]*datamove.Mark
-	// Configuration has the files in the project's writable mounts that may be configuration, by mount and relative to it.
-	Configuration map[string][]string
+	// Configuration names the writable mounts that are configuration on the hosts that have answered. TrackedFiles has the
+	// tracked files in the other writable mounts, by mount and relative to it.
+	Configuration project.Configuration
+	TrackedFiles  map[string][]string
 	// ComposeVersion is that of the Docker Compose that runs the steps.
 	ComposeVersion string
 	// IsComplete is true if the survey has read the cluster, and the hosts' volumes and paths.

@@ -2,10 +2,8 @@ package surveyor
 
 import (
 	"context"
-	"slices"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -17,8 +15,6 @@ func (s *surveyor) readFiles(ctx context.Context) error {
 	if !s.project.HasFiles() {
 		return nil
 	}
-
-	s.readConfiguration(ctx)
 
 	localQuery := s.project.LocalFileQuery(s.want.Files)
 	if !s.want.Lock { // a read-only command needs only the files that other hosts have too, added below
@@ -63,22 +59,6 @@ func (s *surveyor) readFiles(ctx context.Context) error {
 	s.found.Files.AskGit(ctx, remoteReports...)
 
 	return nil
-}
-
-// readConfiguration sets s.found.Configuration, if a host gets its files from this machine.
-func (s *surveyor) readConfiguration(ctx context.Context) {
-	p := s.project
-	if len(s.want.Files) == 0 || !slices.ContainsFunc(s.fleet.Hosts, func(h *fleet.Host) bool { return !h.IsLocal }) {
-		return
-	}
-
-	roots := lists.Filter(p.WritablePaths(), func(path string) bool { return mounted.Below(path, p.Directory()) })
-	found := mounted.ListConfiguration(ctx, p.LocalPath(p.Directory()), lists.Map(roots, p.LocalPath))
-
-	s.found.Configuration = map[string][]string{}
-	for _, root := range roots {
-		s.found.Configuration[root] = found[p.LocalPath(root)]
-	}
 }
 
 func isEmptyQuery(query mounted.Query) bool {

@@ -39,6 +39,8 @@ type Scope struct {
 	Data bool
 	// Images and files list the services whose images and mounted files are compared.
 	Images, Files []string
+	// Configuration finds the writable mounts that are configuration, as Files does too.
+	Configuration bool
 	// OwnImages reads the images of the user's own Docker, for --local-images in a checkout.
 	OwnImages bool
 }
@@ -121,6 +123,9 @@ func (s *surveyor) readAll(ctx context.Context) error {
 	}
 	if s.want.Cluster {
 		s.readUnlistedHosts(ctx)
+	}
+	if err := s.readConfiguration(ctx); err != nil {
+		return err
 	}
 	if err := fanout.Run(func() error { return s.readFiles(ctx) }, func() error { return s.readRecord(ctx) }); err != nil {
 		return err
