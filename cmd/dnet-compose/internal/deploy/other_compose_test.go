@@ -115,3 +115,19 @@ func TestOtherComposeStartsScalesAndRestarts(t *testing.T) {
 		}
 	})
 }
+
+func TestOtherComposeFinishesAKilledDeployment(t *testing.T) {
+	for after := 0.1; after < 0.6; after += 0.05 {
+		withShop(t, func(s *fakeSite) {
+			s.place(pair, "host1 db;host2 web")
+			s.Up(story.Fault{Kind: story.Kill, After: after})
+			database := s.containerOf("db")
+
+			s.composeRelease = "5.5.1"
+			s.succeeds("up")
+			if database.ID != "" && s.containerOf("db").ID != database.ID {
+				s.t.Errorf("after a kill at %.2f, the database is recreated", after)
+			}
+		})
+	}
+}

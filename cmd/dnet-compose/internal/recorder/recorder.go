@@ -204,6 +204,7 @@ func (r *Recorder) Begin(ctx context.Context) error {
 	r.pending.Time = time.Now()
 	if r.Request.Kind != plan.Restore {
 		r.pending.Next = r.describeNextVersions()
+		r.pending.Settings = r.sumPlannedSettings()
 		r.pending.NewFiles = fileplan.ListServicesWithNewFiles(r.Project, r.Survey, r.Plan)
 	}
 	r.record.Begin(r.pending, r.store.FingerprintHosts(r.fleet.Hosts))
@@ -257,9 +258,15 @@ func (r *Recorder) describeNextVersions() map[string]*versions.Version {
 }
 
 // End records what the command has changed, and has the hosts keep what a rollback needs. It fills in the containers of
-// the outcome.
-func (r *Recorder) End(ctx context.Context, outcome versions.Outcome) {
+// the outcome. wasEdited is true if the project's files have changed since the plan, so that Compose may have read either version.
+func (r *Recorder) End(ctx context.Context, outcome versions.Outcome, wasEdited bool) {
 	outcome.Containers = r.fingerprintAnswering(ctx, outcome.Succeeded)
+
+	r.record.Pending.Settings = nil
+	if !wasEdited {
+		r.noteSettings(outcome.Succeeded)
+	}
+
 	changed := r.record.Settle(outcome)
 	r.recordCheckout(outcome.Succeeded)
 

@@ -12,9 +12,25 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 )
 
-// NoteSettings records the settings of the containers that the deployment has created or, after a success, has found up to
-// date. It must precede End, and the project's files must not have been edited since the plan.
-func (r *Recorder) NoteSettings(hasSucceeded bool) {
+// sumPlannedSettings returns the value for PendingDeployment.Settings.
+func (r *Recorder) sumPlannedSettings() map[string]map[string]string {
+	planned := map[string]map[string]string{}
+	for _, h := range r.fleet.Hosts {
+		planned[h.ID] = map[string]string{}
+
+		for _, service := range r.Project.ServicesOn(h.Name, r.Request.Services) {
+			if settings, err := r.Plan.Overrides.DescribeSettings(&h.Facts, service); err == nil {
+				planned[h.ID][service] = r.record.SumSettings(settings)
+			}
+		}
+	}
+
+	return planned
+}
+
+// noteSettings records the settings of the containers that the deployment has created or, after a success, has found up to
+// date. It must precede Record.Settle.
+func (r *Recorder) noteSettings(hasSucceeded bool) {
 	if r.Request.Kind == plan.Restore { // the next "up" replaces its containers anyway
 		return
 	}

@@ -44,10 +44,7 @@ func (e *Executor) endDeployment(hasSucceeded bool) {
 		outcome.Running = running
 	}
 
-	if e.Inputs.checkUnchanged() == nil { // otherwise Compose may have read either version of a file
-		e.recorder.NoteSettings(hasSucceeded)
-	}
-	e.recorder.End(e.Signals.Abort, outcome)
+	e.recorder.End(e.Signals.Abort, outcome, e.Inputs.checkUnchanged() != nil)
 }
 
 // forgetVersions drops the services' versions from the record, and removes all image tags that the hosts keep for

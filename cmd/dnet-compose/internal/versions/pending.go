@@ -16,6 +16,9 @@ type PendingDeployment struct {
 	Healthy []string `json:"healthy,omitempty"`
 	// NewFiles lists the services whose containers are to get other files. Unlike a version, that includes secrets.
 	NewFiles []string `json:"new_files,omitempty"`
+	// Settings has the checksums of the settings that new containers get, by the ID of the host and by service. It stands in for
+	// Record.NoteSettings if the command is killed.
+	Settings map[string]map[string]string `json:"settings,omitempty"`
 	// HostIDs lists the hosts that the command can change.
 	HostIDs []string `json:"host_ids"`
 	// KeepsContainers is true if the command may succeed although a container keeps another version.
@@ -60,6 +63,7 @@ func (r *Record) Settle(outcome Outcome) (changed []string) {
 		}
 	}
 	changed = append(changed, r.findRemoved(outcome)...)
+	r.settleSettings(outcome)
 
 	r.Pending = nil
 	for _, id := range pending.HostIDs {

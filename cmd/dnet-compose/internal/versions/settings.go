@@ -17,6 +17,26 @@ func shortenHash(hash string) string { return fmt.Sprintf("%.16s", hash) }
 
 // NoteSettings records that a service's containers with a hash were created from some settings.
 func (r *Record) NoteSettings(service, hash string, settings json.RawMessage) {
+	r.noteSum(service, shortenHash(hash), r.SumSettings(settings))
+}
+
+// SumSettings returns the checksum by which the record knows some settings.
+func (r *Record) SumSettings(settings json.RawMessage) string { return r.sum(settings) }
+
+// settleSettings gives the containers that the pending deployment has created the settings that it has planned.
+func (r *Record) settleSettings(outcome Outcome) {
+	for id, planned := range r.Pending.Settings {
+		for service, sum := range planned {
+			for _, fingerprint := range outcome.Containers[id][service] {
+				if hash, _, _ := strings.Cut(fingerprint, " "); !r.Hosts[id].HasHash(service, hash) {
+					r.noteSum(service, hash, sum)
+				}
+			}
+		}
+	}
+}
+
+func (r *Record) noteSum(service, hash, sum string) {
 	if r.Settings == nil {
 		r.Settings = map[string]map[string]string{}
 	}
@@ -24,7 +44,7 @@ func (r *Record) NoteSettings(service, hash string, settings json.RawMessage) {
 		r.Settings[service] = map[string]string{}
 	}
 
-	r.Settings[service][shortenHash(hash)] = r.sum(settings)
+	r.Settings[service][hash] = sum
 }
 
 // HasSettings reports whether a service's containers with a hash are known to have some settings. The record may be nil.
