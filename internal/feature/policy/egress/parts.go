@@ -24,7 +24,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 	}
 	for _, id := range c.NetworkIDs() {
 		if n := v.Network(id); n != nil {
-			add(n.Owner(), ofNetwork(n))
+			add(n.Owner(), ofPolicies(plannedPolicies(c, n)))
 		}
 	}
 	targets := slices.Concat(c.EgressTargets(v), c.Duplicated)
@@ -66,6 +66,31 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 		}
 	}
 	return out, nil
+}
+
+// plannedPolicies returns the policies of a network whose own rules a change may alter. Parts runs with the old and with the
+// new record, and both runs leave out the same unchanged policies.
+func plannedPolicies(c *cnm.Change, n *cnm.Network) []cnm.Policy {
+	i := slices.IndexFunc(c.Networks, func(pair cnm.Pair[cnm.Network]) bool {
+		return pair.Was != nil && pair.Is != nil && pair.Was != pair.Is && pair.Is.ID == n.ID
+	})
+	if c.Repair || i < 0 {
+		return n.Policies
+	}
+
+	isChanged := map[string]bool{}
+	for _, p := range cnm.ChangedPolicies(c.Networks[i]) {
+		isChanged[p.Name] = true
+	}
+
+	var planned []cnm.Policy
+	for _, p := range n.Policies {
+		if isChanged[p.Name] {
+			planned = append(planned, p)
+		}
+	}
+
+	return planned
 }
 
 // plannedSandboxes returns the sorted IDs of the sandboxes whose rules a change may alter: those that the changed policies
@@ -163,10 +188,10 @@ func (f *Feature) resolving(p port) (out []netstate.Intent) {
 	return out
 }
 
-// ofNetwork returns the firewall rules for a network's egress policies. For each policy, one rule sets the mode (enforce
+// ofPolicies returns the firewall rules for the egress policies among some. For each policy, one rule sets the mode (enforce
 // or audit), and further rules allow the policy's subnets.
-func ofNetwork(n *cnm.Network) (out []netstate.Intent) {
-	for _, p := range n.Policies {
+func ofPolicies(policies []cnm.Policy) (out []netstate.Intent) {
+	for _, p := range policies {
 		if p.Egress == nil {
 			continue
 		}
