@@ -40,7 +40,7 @@ func (h *history) addDetours(choices map[string]func()) {
 func (h *history) deployFromOtherDirectory() {
 	h.hasUploads = true
 	h.site.Write(Hosts()[1], "uploads/file", "upload")
-	h.mustDeploy()
+	h.mustDeploy("--leave-data", "uploads") // the host may have lost the uploads of an earlier event
 	if h.oneIn(2) {
 		h.run(Fault{}, "down")
 	}
