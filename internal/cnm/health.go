@@ -195,6 +195,27 @@ func checksOf(r *RemoteEndpoint) map[string]string {
 	return out
 }
 
+// markReadinessChanges marks the endpoints whose container has another readiness, or whose network has other superseded data.
+func (r *Records) markReadinessChanges(c *Change, changes backendChanges) {
+	for _, p := range c.Sandboxes {
+		if p.Was != nil && p.Is != nil && !p.Was.Runtime.sameReadiness(&p.Is.Runtime) {
+			for id := range r.in[p.Is.ID] {
+				changes.endpoints[id] = true
+			}
+		}
+	}
+	for _, p := range c.Networks {
+		if !ChangesSupersessions(p) {
+			continue
+		}
+		for _, ep := range r.of[p.Is.ID] {
+			if ep.SandboxID != "" {
+				changes.endpoints[ep.ID] = true
+			}
+		}
+	}
+}
+
 // putHealth applies the change's health check results (c.Health) and finished drains (c.Drained) to r. It also computes
 // the affected backends, which c.Backends later returns. The caller has already applied c.Endpoints.
 func (r *Records) putHealth(c *Change, changes backendChanges) {
@@ -219,23 +240,7 @@ func (r *Records) putHealth(c *Change, changes backendChanges) {
 			r.drained[ep.ID], changes.endpoints[ep.ID] = ep.DrainUntil, true
 		}
 	}
-	for _, p := range c.Sandboxes {
-		if p.Was != nil && p.Is != nil && !p.Was.Runtime.sameReadiness(&p.Is.Runtime) {
-			for id := range r.in[p.Is.ID] {
-				changes.endpoints[id] = true
-			}
-		}
-	}
-	for _, p := range c.Networks {
-		if !ChangesSupersessions(p) {
-			continue
-		}
-		for _, ep := range r.of[p.Is.ID] {
-			if ep.SandboxID != "" {
-				changes.endpoints[ep.ID] = true
-			}
-		}
-	}
+	r.markReadinessChanges(c, changes)
 	for key := range changes.names {
 		check, _ := r.serviceCheck(key)
 		for id := range r.backends[key] {

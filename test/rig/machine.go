@@ -122,7 +122,7 @@ func (p *process) Ports() kernel.Ports { return ports{p.Fake.Ports(), p.machine,
 
 // Container implements kernel.Host.
 func (p *process) Container() kernel.Container {
-	return container{p.Fake.Container(), &p.machine.host.Servers}
+	return container{p.Fake.Container(), &p.host.Servers}
 }
 
 // Namespaces implements kernel.Host.

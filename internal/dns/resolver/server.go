@@ -236,14 +236,7 @@ func (s *Server) handle(out, msg []byte, q *query, stream bool) (answer []byte, 
 	if s.isPostponed(q) {
 		return nil, nil
 	}
-	if s.options.Bypass != nil {
-		if others := s.options.Bypass(q.text()); len(others) > 0 {
-			upstreams = others
-		}
-	}
-	if len(upstreams) > 0 && s.isSplit(q) {
-		upstreams = s.options.SplitUpstreams()
-	}
+	upstreams = s.chooseUpstreams(q, upstreams)
 
 	if len(upstreams) == 0 {
 		s.failed.Add(1)
@@ -257,6 +250,20 @@ func (s *Server) handle(out, msg []byte, q *query, stream bool) (answer []byte, 
 		}
 	}
 	return s.outside(out, q, upstreams, stream)
+}
+
+// chooseUpstreams returns the servers to which a query is forwarded: the usual ones, unless its name has others.
+func (s *Server) chooseUpstreams(q *query, upstreams []Upstream) []Upstream {
+	if s.options.Bypass != nil {
+		if others := s.options.Bypass(q.text()); len(others) > 0 {
+			upstreams = others
+		}
+	}
+	if len(upstreams) > 0 && s.isSplit(q) {
+		return s.options.SplitUpstreams()
+	}
+
+	return upstreams
 }
 
 // isPostponed reports whether a query is for a name whose answer is not known yet (Options.Postponed). Such a query is

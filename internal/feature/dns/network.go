@@ -164,6 +164,11 @@ func affected(was, is ranking, network string) []string {
 			ids[one.ID] = true
 		}
 	}
+	return listLocalFirst(ids, is)
+}
+
+// listLocalFirst returns some IDs of a directory, with those of this host before the others.
+func listLocalFirst(ids map[string]bool, is ranking) []string {
 	var local, others []string
 	for id := range ids {
 		if one := is.Get(id); one != nil && one.Host == "" {
