@@ -3,9 +3,9 @@ services:
   proxy:
     image: nginx:1.29
     restart: always
-    ports: ["80:80"]
+    ports: ["${PORT:-80}:80"]
     volumes:
-      - ./nginx.conf:/etc/nginx/conf.d/default.conf:ro
+      - ./nginx.conf:/etc/nginx/conf.d/default.conf
       - ./static:/srv/static:ro
     depends_on: [web]
 
