@@ -10,6 +10,9 @@ import (
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
+// addSudoLogin is a script that creates the login "deploy", with passwordless sudo.
+const addSudoLogin = `apt-get install -y /srv/sudo/*.deb; useradd --create-home --password '*' deploy; echo 'deploy ALL=(ALL) NOPASSWD:ALL' >/etc/sudoers.d/deploy`
+
 // newServers boots three hosts that have only Docker, images and SSH keys. host1 has ufw, host2 firewalld, and host3 the
 // login "deploy" with sudo.
 func newServers(t *testing.T) *cluster {
@@ -19,7 +22,7 @@ func newServers(t *testing.T) *cluster {
 	for i, script := range []string{
 		`apt-get install -y /srv/ufw/*.deb; sed -i 's/^IPT_SYSCTL=.*/IPT_SYSCTL=/' /etc/default/ufw; ufw allow 22/tcp; ufw --force enable`,
 		`apt-get install -y /srv/firewalld/*.deb; systemctl start firewalld; systemctl restart docker`,
-		`apt-get install -y /srv/sudo/*.deb; useradd --create-home --password '*' deploy; echo 'deploy ALL=(ALL) NOPASSWD:ALL' >/etc/sudoers.d/deploy`,
+		addSudoLogin,
 	} {
 		c.hosts[i].Run(t, "rm libnetwork-dnet_test.deb; "+script)
 	}

@@ -14,6 +14,7 @@ const clientTarball = "dnet-client_*_linux_*.tar"
 
 // makeStub stands in for make on a laptop, which has no Go. It provides what scripts/long has built.
 const makeStub = `#!/bin/sh -e
+if [ "$1" = -C ]; then cd "$2"; shift 2; fi
 for target; do
 	case $target in
 	install-client) mkdir -p ~/.local/bin; tar -xf /srv/dnet-client_*.tar -C ~/.local/bin --strip-components=1 --wildcards '*/dnet*' ;;

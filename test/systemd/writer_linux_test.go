@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -26,19 +27,24 @@ type noteWriter struct {
 
 // startNoteWriter writes through each of the hosts in turn, until the test ends.
 func startNoteWriter(t *testing.T, hosts ...*host) *noteWriter {
+	return startWriter(t, writePause, func(number int, note string) error { return postNote(hosts[number%len(hosts)], note) })
+}
+
+// startWriter sends each note with post, until the test ends.
+func startWriter(t *testing.T, pause time.Duration, post func(number int, note string) error) *noteWriter {
 	w := &noteWriter{}
 
 	var group sync.WaitGroup
-	group.Go(func() { w.writeNotes(t.Context(), hosts) })
+	group.Go(func() { w.writeNotes(t.Context(), pause, post) })
 	t.Cleanup(group.Wait)
 
 	return w
 }
 
-func (w *noteWriter) writeNotes(ctx context.Context, hosts []*host) {
-	for number := 0; backoff.Sleep(ctx, writePause) == nil; number++ {
+func (w *noteWriter) writeNotes(ctx context.Context, pause time.Duration, post func(number int, note string) error) {
+	for number := 0; backoff.Sleep(ctx, pause) == nil; number++ {
 		note := fmt.Sprint("note-", number)
-		err := postNote(hosts[number%len(hosts)], note)
+		err := post(number, note)
 
 		w.mu.Lock()
 		if err == nil {
@@ -50,15 +56,26 @@ func (w *noteWriter) writeNotes(ctx context.Context, hosts []*host) {
 	}
 }
 
-// postNote returns nil if the application acknowledges the note, which it does with a redirect.
 func postNote(h *host, note string) error {
+	return submitForm(h, "/", "application/x-www-form-urlencoded", url.Values{"text": {note}}.Encode())
+}
+
+// postUpload uploads a file whose name and content are both the given text.
+func postUpload(h *host, text string) error {
+	const form = "--part\r\nContent-Disposition: form-data; name=\"file\"; filename=%q\r\n\r\n%[1]s\r\n--part--\r\n"
+
+	return submitForm(h, "/uploads", "multipart/form-data; boundary=part", fmt.Sprintf(form, text))
+}
+
+// submitForm returns nil if the application acknowledges the form, which it does with a redirect.
+func submitForm(h *host, path, contentType, body string) error {
 	browser := http.Client{
 		Timeout:       requestLimit,
 		Transport:     &http.Transport{DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 
-	reply, err := browser.PostForm("http://"+h.address, url.Values{"text": {note}})
+	reply, err := browser.Post("http://"+h.address+path, contentType, strings.NewReader(body))
 	if err != nil {
 		return err
 	}
