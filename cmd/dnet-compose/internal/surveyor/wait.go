@@ -14,12 +14,21 @@ const noticeTime = 5 * time.Second
 // readContainers reads a host's containers and networks, and blames Docker if that takes long. The host itself has just
 // answered the login.
 func (s *surveyor) readContainers(ctx context.Context, h *fleet.Host) error {
-	notice := time.AfterFunc(noticeTime, func() { s.fleet.Notef("waiting for Docker on %s\n", h.Name) })
-	err := h.Refresh(ctx)
+	printed := make(chan struct{})
+	notice := time.AfterFunc(noticeTime, func() {
+		s.fleet.Notef("waiting for Docker on %s\n", h.Name)
+		close(printed)
+	})
 
-	if wasSlow := !notice.Stop(); wasSlow && err != nil {
+	err := h.Refresh(ctx)
+	if notice.Stop() {
+		return err
+	}
+
+	<-printed // or the notice could follow the command's last line
+	if err != nil {
 		return survey.SilentDockerError{Cause: err}
 	}
 
-	return err
+	return nil
 }
