@@ -67,7 +67,7 @@ func TestWhoRunsUpOnAHost(t *testing.T) {
 		"another login after down":        {machine{hasHostsFile: true, isUser: true, notices: dataOnB}, "dnet"},
 		"without compose.hosts":           {machine{isUser: true, notices: dataOnB}, "has no compose.hosts, but project shop has its data on b"},
 		"another directory":               {machine{hasHostsFile: true, notices: running}, "still has containers"},
-		"the way out is named":            {machine{notices: running}, versions.ForgetCommand("shop")},
+		"the remedy is printed":           {machine{notices: running}, versions.ForgetCommand("shop")},
 		"all data is here after down":     {machine{hasHostsFile: true, record: recorded(here, "a", true)}, "dnet"},
 		"back on plain Compose":           {machine{record: recorded(here, "a", true)}, "docker"},
 		"removed by another login":        {machine{hasHostsFile: true, record: recorded("/other", "b", true)}, "docker"},

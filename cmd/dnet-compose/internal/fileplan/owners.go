@@ -86,7 +86,7 @@ func (p *Planner) listRivals(h *survey.Facts) []rival {
 	return rivals
 }
 
-// refuseDirectory refuses the directory of another project, and names the ways out.
+// refuseDirectory refuses the directory of another project, and prints the remedies.
 func (p *Planner) refuseDirectory(other rival, hosts []*survey.Facts) {
 	name := p.project.Name
 

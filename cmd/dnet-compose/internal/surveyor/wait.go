@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 )
 
-// noticeTime is how long a host's Docker may be silent before the user is told whom the command waits for.
+// noticeTime is how long a request to Docker may take before the command prints the name of its host.
 const noticeTime = 5 * time.Second
 
 // readContainers reads a host's containers and networks, and blames Docker if that takes long. The host itself has just
