@@ -260,7 +260,7 @@ func (f *follower) storeDescription(ctx context.Context, sb *cnm.Sandbox, d desc
 		f.translator.update(ctx, sb) // its ports must work before it gets connections
 	}
 
-	portsAreOutdated := false
+	var portsAreOutdated, healthIsOutdated bool
 	err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, members []*cnm.Endpoint) {
 		// Skip the endpoints that have joined since the runtime was asked.
 		members = slices.DeleteFunc(slices.Clone(members), func(ep *cnm.Endpoint) bool {
@@ -272,6 +272,9 @@ func (f *follower) storeDescription(ctx context.Context, sb *cnm.Sandbox, d desc
 		d.Stopping = sb.Runtime.Stopping // Docker still reports the container as running; see returnSurvivor
 		if sb.Runtime.ID != "" {
 			d.NotListening = sb.Runtime.NotListening // after the first inspection, only pollListener clears it
+		}
+		if healthIsOutdated = d.Health == "" && f.mayPredatePause(sb, d.report); healthIsOutdated {
+			d.Health = healthPaused
 		}
 		d.PortsVersion = sb.Runtime.PortsVersion
 		if portsAreOutdated = d.report.predatesPorts(sb.Runtime); portsAreOutdated {
@@ -308,7 +311,7 @@ func (f *follower) storeDescription(ctx context.Context, sb *cnm.Sandbox, d desc
 			return fmt.Errorf("the container has no endpoint %.12s", ep.Name)
 		}
 	}
-	if portsAreOutdated {
+	if portsAreOutdated || healthIsOutdated {
 		return errAgain
 	}
 	return nil

@@ -64,6 +64,8 @@ func stopped(sb *cnm.Sandbox, c container, err error) bool {
 // markPaused removes a paused container from its services without inspecting it. If the pause has frozen a health check
 // that was about to start, Docker answers no inspection until that check times out.
 func (f *follower) markPaused(ctx context.Context, id string) {
+	f.lastPause.Store(new(time.Now()))
+
 	for _, sb := range f.Engine.View().Sandboxes() {
 		if sb.Runtime.ID != id {
 			continue
@@ -72,6 +74,13 @@ func (f *follower) markPaused(ctx context.Context, id string) {
 			sb.Runtime.Health = cmp.Or(sb.Runtime.Health, healthPaused)
 		})
 	}
+}
+
+// mayPredatePause reports whether a container is marked as paused, and an inspection may be older than that mark.
+func (f *follower) mayPredatePause(sb *cnm.Sandbox, c container) bool {
+	lastPause := f.lastPause.Load()
+
+	return sb.Runtime.Health == healthPaused && lastPause != nil && c.asked.Before(*lastPause)
 }
 
 // markStopped removes a stopped container from its services. It always returns an error, to make the caller retry. The

@@ -100,6 +100,8 @@ type follower struct {
 	dockerJoined chan struct{}
 	// reported is true once the DNS server has been told about Docker's networks.
 	reported atomic.Bool
+	// lastPause is when Docker last reported that it has paused a container. It is nil until then.
+	lastPause atomic.Pointer[time.Time]
 
 	mu sync.Mutex
 	// next has an entry for each sandbox ID whose record is being updated.
@@ -126,7 +128,7 @@ func newFollower(o Options) *follower {
 	}
 	labelCaches := filepath.Join(o.Engine.Inside().Config.DataDir, "image-labels")
 
-	return &follower{
+	f := &follower{
 		Options:        o,
 		next:           make(map[string]task),
 		awaitsUpgrade:  make(map[string]bool),
@@ -149,6 +151,9 @@ func newFollower(o Options) *follower {
 		},
 		containerd: runtime{api: api{dockerapi.OnDemand(o.Containerd.Socket)}, name: "containerd"},
 	}
+	f.translator = translator{engine: o.Engine, group: &f.group, pollers: make(map[string]chan struct{})}
+
+	return f
 }
 
 // Follow watches the container runtimes until ctx is done. It inspects each container, copies its name, labels and
@@ -165,7 +170,6 @@ func Follow(ctx context.Context, o Options) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer f.group.Wait()
 	defer cancel()
-	f.translator = translator{engine: o.Engine, group: &f.group, pollers: make(map[string]chan struct{})}
 	f.group.Go(func() { f.translator.run(ctx) })
 
 	// Inspect every container now, and each one again when it joins or leaves a network.

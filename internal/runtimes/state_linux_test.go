@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -264,6 +265,26 @@ func TestPauseCountsWithoutAnInspection(t *testing.T) {
 	h.api.events <- "pause www"
 	h.awaitReady(0)
 	h.report("www", true) // the container runs again, and no event says so
+	h.awaitReady(1)
+}
+
+func TestInspectionFromBeforeAPauseDoesNotUndoIt(t *testing.T) {
+	h := newDockerHost(t)
+	h.run("www")
+	h.awaitReady(1)
+	h.stop()
+
+	f := newFollower(Options{Engine: h.Engine, Plugin: "dnet", Containers: NewContainers(h.socket), Log: slog.New(slog.DiscardHandler)})
+	earlier, err := f.docker.inspect(t.Context(), "www")
+	ok(t, err)
+	f.markPaused(t.Context(), "www")
+
+	if err := f.describe(t.Context(), &f.docker, h.View().Sandboxes()[0], &earlier); !errors.Is(err, errAgain) {
+		t.Errorf("got %v, want another inspection", err)
+	}
+	h.awaitReady(0)
+
+	ok(t, f.describe(t.Context(), &f.docker, h.View().Sandboxes()[0], nil))
 	h.awaitReady(1)
 }
 
