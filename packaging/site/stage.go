@@ -49,7 +49,12 @@ func stage(tree fs.FS) (map[string]string, error) {
 	}
 	files := map[string]string{"SUMMARY.md": summary}
 	for name, text := range m.pages {
-		files[pagePath(name)] = codeOrLink.ReplaceAllStringFunc(text, func(match string) string { return m.stageLink(files, name, match) })
+		staged := codeOrLink.ReplaceAllStringFunc(text, func(match string) string { return m.stageLink(files, name, match) })
+		if movedPage.MatchString(text) {
+			files[htmlPath(pagePath(name))] = redirect(staged)
+		} else {
+			files[pagePath(name)] = staged
+		}
 	}
 	return files, nil
 }
@@ -136,6 +141,7 @@ func (m manual) linked(page, text string) (out []string) {
 func (m manual) summary() (string, error) {
 	var out strings.Builder
 	unlisted := maps.Clone(m.pages)
+	maps.DeleteFunc(unlisted, func(_, text string) bool { return movedPage.MatchString(text) })
 	add := func(prefix, name string) {
 		heading := title.FindStringSubmatch(unlisted[name])
 		if heading != nil {

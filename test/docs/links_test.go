@@ -16,6 +16,8 @@ var (
 	localLink   = regexp.MustCompile(`\]\(([^):\s]+)\)`)
 	heading     = regexp.MustCompile(`(?m)^#+ (.*)$`)
 	punctuation = regexp.MustCompile(`[^\pL\pN _-]`)
+	// moved matches a page that is kept only for old links.
+	moved = regexp.MustCompile(`\A# .*\n\nThis page has moved to `)
 )
 
 // readPages returns the text of each page without its code blocks, by path.
@@ -23,10 +25,11 @@ func readPages(t *testing.T, tree fs.FS) map[string]string {
 	t.Helper()
 	pages := make(map[string]string)
 	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
+		top, _, _ := strings.Cut(name, "/")
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && name != "." && name != ".github" && !strings.HasPrefix(name+"/", "docs/"):
+		case entry.IsDir() && !slices.Contains([]string{".", ".github", "docs", "internal", "test"}, top):
 			return fs.SkipDir
 		case path.Ext(name) != ".md":
 			return nil
@@ -67,13 +70,13 @@ func problems(t *testing.T, tree fs.FS) []string {
 			if _, err := fs.Stat(tree, target); err != nil || (anchor != "" && !hasAnchor(pages[target], anchor)) {
 				found = append(found, name+": broken link "+link[1])
 			}
-			if strings.HasSuffix(name, "/README.md") {
+			if strings.HasPrefix(name, "docs/") && strings.HasSuffix(name, "/README.md") {
 				indexed[target] = true
 			}
 		}
 	}
-	for name := range pages {
-		if strings.HasPrefix(name, "docs/") && !indexed[name] {
+	for name, text := range pages {
+		if strings.HasPrefix(name, "docs/") && !indexed[name] && !moved.MatchString(text) {
 			found = append(found, name+": not in an index")
 		}
 	}
@@ -109,8 +112,12 @@ func TestProblemsAreFound(t *testing.T) {
 		"docs/README.md": {Data: []byte("[a](a.md#the-hosts-file) [b](a.md#comment) [c](gone.md) [d](https://example.org/)")},
 		"docs/a.md":      {Data: []byte("## The host's `file`\n```\n# comment\nf[T](x)\n```\n[up](#the-hosts-file)")},
 		"docs/b.md":      {},
+		"docs/old.md":    {Data: []byte("# Old\n\nThis page has moved to [a](a.md#gone).")},
 	})
-	want := []string{"docs/README.md: broken link a.md#comment", "docs/README.md: broken link gone.md", "docs/b.md: not in an index"}
+	want := []string{
+		"docs/README.md: broken link a.md#comment", "docs/README.md: broken link gone.md", "docs/b.md: not in an index",
+		"docs/old.md: broken link a.md#gone",
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
