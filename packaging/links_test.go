@@ -19,9 +19,9 @@ func TestLinkLists(t *testing.T) {
 	for _, want := range []struct{ file, line string }{
 		{"10-dnet.conf", "match-device=" + strings.Join(manager, ",")},
 		{"10-dnet.network", "Name=" + strings.Join(networkd, " ")},
-		{"../docs/guides/host-firewalls.md", "nft 'table inet operator { chain forward { type filter hook forward priority 0; policy drop; " +
+		{"../docs/guides/firewall.md", "nft 'table inet operator { chain forward { type filter hook forward priority 0; policy drop; " +
 			strings.Join(forwarded.NFTRules("iifname", "oifname"), "; ") + "; }; }'"},
-		{"../docs/guides/host-firewalls.md", "for link in " + strings.ReplaceAll(strings.Join(forwarded, " "), "*", "+") + "; do"},
+		{"../docs/guides/firewall.md", "for link in " + strings.ReplaceAll(strings.Join(forwarded, " "), "*", "+") + "; do"},
 	} {
 		if text, err := os.ReadFile(want.file); err != nil || !strings.Contains(string(text), "\n"+want.line+"\n") {
 			t.Errorf("%s lacks this line (%v):\n%s", want.file, err, want.line)

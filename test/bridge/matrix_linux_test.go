@@ -19,7 +19,7 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-var updateDocs = flag.Bool("update", false, "write the tables of docs/reference/reachability.md anew")
+var updateDocs = flag.Bool("update", false, "write the tables of testdata/reachability.md anew")
 
 // scene is a network with its policy. Each is played with all back ends of the packet
 // filter, which must agree.
@@ -259,7 +259,7 @@ func (st *stage) table(results, defaults []string) string {
 }
 
 const (
-	reachability = "../../docs/reference/reachability.md"
+	reachability = "testdata/reachability.md"
 	tablesBegin  = "<!-- What follows is written by TestReachability with -update. -->\n"
 )
 
@@ -286,7 +286,7 @@ func documented(page, title string) []string {
 }
 
 // TestReachability tries every way to a container and out of it with packets, and wants
-// what docs/reference/reachability.md says, from each back end of the packet filter.
+// what testdata/reachability.md says, from each back end of the packet filter.
 func TestReachability(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	page, err := os.ReadFile(reachability)

@@ -60,7 +60,7 @@ func TestFirewallAdvice(t *testing.T) {
 		run(t, m.host, "sh", "-ec", find(`fix: (iptables.*)`, out))
 		wantOpen("doctor's fix")
 	}
-	guide, err := os.ReadFile("../../docs/guides/host-firewalls.md")
+	guide, err := os.ReadFile("../../docs/guides/firewall.md")
 	if err != nil {
 		t.Fatal(err)
 	}

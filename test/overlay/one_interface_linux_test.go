@@ -235,7 +235,7 @@ func TestOneInterfaceBesideOtherFirewalls(t *testing.T) {
 		if e := s.why(0, "c0", lanAddress(outsideMachine, 0), 80); e.Outcome != httpapi.OutcomeDropped || !strings.Contains(e.Next, "ufw route allow") {
 			t.Errorf("why: %+v", e)
 		}
-		for _, rules := range fixture.Snippets(t, "../../docs/guides/host-firewalls.md", "sh") {
+		for _, rules := range fixture.Snippets(t, "../../docs/guides/firewall.md", "sh") {
 			if strings.Contains(rules, "br-+ vx-+") {
 				s.shell(0, rules)
 				s.shell(1, rules)
