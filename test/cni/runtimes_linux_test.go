@@ -206,7 +206,7 @@ func recipes(t *testing.T) map[string]string {
 		"containerd": containerd["containerd"],
 		"nerdctl":    containerd["nerdctl"],
 		"podman":     sections(t, dir+"podman.md")["podman 4 with CNI"],
-		"Docker":     sections(t, dir+"docker.md")["Cluster networks"],
+		"Docker":     sections(t, dir+"docker.md")["dnet-managed networks"],
 	}
 	for title, commands := range all {
 		if commands == "" {

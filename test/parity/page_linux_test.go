@@ -17,15 +17,15 @@ const pageText = `# Differences from Docker's bridge
 
 <!-- Written by: go test ./test/parity -run TestPage -update -->
 
-This page lists where a [cluster network](docker.md#cluster-networks) with the overlay driver does not behave like a bridge network of Docker 28.
+This page lists where an [overlay network](docker.md#dnet-managed-networks) does not behave like a bridge network of Docker 28.
 Earlier versions have [further limits](docker.md#before-docker-28). Docker 29 lists a container's exposed ports on an internal bridge network, but not on an internal overlay.
 
 [A test](../internals/testing.md#parity-with-dockers-bridge) has a row for each network key of a Compose file, each network flag of ` + "`docker run` and `docker network`" + `, and each Compose command
 that acts on containers. It runs each on a bridge and on an overlay across two hosts, and compares names, reachability, client addresses and published ports.
 
-| Rows | Equal | Equal since 0.6.0 | Refused | Different |
-|---|---|---|---|---|
-| %d | %d | %d | %d | %d |
+| Rows | Equal | Refused | Different |
+|---|---|---|---|
+| %d | %d | %d | %d |
 
 ## Refused
 
@@ -76,7 +76,7 @@ func TestPage(t *testing.T) {
 		}
 	}
 	n := countRows(table())
-	want := fmt.Sprintf(pageText, n["rows"], n["equal"], n["mended"], n["refused"], n["different"], lines("refused"), lines("different"))
+	want := fmt.Sprintf(pageText, n["rows"], n["equal"]+n["mended"], n["refused"], n["different"], lines("refused"), lines("different"))
 	if *update {
 		check(t, os.WriteFile(pageFile, []byte(want), 0o644))
 	}
