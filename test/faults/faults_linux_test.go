@@ -22,7 +22,7 @@ func TestMain(m *testing.M) { kerneltest.Main(m) }
 
 // fault is an entry of the catalogue.
 type fault struct {
-	// name names the subtest. cause is the fault's text in docs/operations/troubleshooting.md.
+	// name names the subtest. cause is the fault's text in README.md, or in docs/operations/troubleshooting.md.
 	name, cause string
 	do, undo    action
 	// first has doctor's first finding on each host that is asked. The page and the advice go by the first of these.
@@ -319,26 +319,46 @@ func (s *site) wantLoss(r route) error {
 	return err
 }
 
-// The troubleshooting page has a row for each fault of the catalogue, with the check that names it, and no other row with a check.
-func TestFaultsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/operations/troubleshooting.md")
-	check(t, err)
+// documentedFaults returns the check that names each documented fault, by cause. README.md has the faults that doctor names, and
+// the troubleshooting page those that only why finds.
+func documentedFaults(t *testing.T) map[string]string {
+	t.Helper()
 	rows := make(map[string]string)
-	for _, row := range regexp.MustCompile("(?m)^\\|[^|]*\\| ([^|]+) \\| `([a-z-]+)` \\|[^|]+\\|$").FindAllStringSubmatch(string(page), -1) {
+
+	readme, err := os.ReadFile("README.md")
+	check(t, err)
+	for _, row := range regexp.MustCompile("(?m)^\\|[^|]*\\| ([^|]+) \\| `([a-z-]+)` \\|[^|]+\\|$").FindAllStringSubmatch(string(readme), -1) {
 		rows[row[1]] = row[2]
 	}
+
+	page, err := os.ReadFile("../../docs/operations/troubleshooting.md")
+	check(t, err)
+	_, section, _ := strings.Cut(string(page), "\n## Faults by symptom\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	for _, row := range regexp.MustCompile(`(?m)^\|[^|\n]*\| ([^|\n]+) \|[^|\n]+\|$`).FindAllStringSubmatch(section, -1) {
+		if row[1] != "Cause" {
+			rows[row[1]] = "why"
+		}
+	}
+
+	return rows
+}
+
+// Each fault of the catalogue has a row with the check that names it, and there are no other rows.
+func TestFaultsAreDocumented(t *testing.T) {
+	rows := documentedFaults(t)
 	causes := make(map[string]bool)
 	for _, c := range catalogue() {
 		for _, f := range c.faults {
 			causes[f.cause] = true
 			if by := slices.Concat(f.first, f.notes, []finding{{check: "why"}})[0].check; rows[f.cause] != by {
-				t.Errorf("the page lacks the row: | SYMPTOM | %s | `%s` | CURE |", f.cause, by)
+				t.Errorf("no row has the cause %q with the check %s", f.cause, by)
 			}
 		}
 	}
 	for cause := range rows {
 		if !causes[cause] {
-			t.Errorf("the catalogue lacks the page's fault %q", cause)
+			t.Errorf("the catalogue lacks the documented fault %q", cause)
 		}
 	}
 }

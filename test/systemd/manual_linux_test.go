@@ -44,7 +44,7 @@ func lessons() []lesson {
 		{"docs/guides/clusters.md", []string{"Dissolve a cluster"}},
 		{compose, []string{"Connect Docker", "Create the cluster", "Start the application", "Check it", "Restrict access", "Update nginx"}},
 		{"docs/guides/access.md", nil},
-		{"docs/operations/logs.md", nil},
+		{"docs/operations/troubleshooting.md", []string{"Read the log"}},
 		{"docs/operations/alerts.md", nil},
 		{"docs/operations/backup.md", []string{"Back up"}},
 		{"docs/operations/maintenance.md", nil},
