@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-const alertsPage = "../docs/operations/alerts.md"
+const alertsPage = "../docs/operations/monitoring.md"
 
 func fileText(t *testing.T, path string) string {
 	t.Helper()
@@ -23,7 +23,7 @@ func fileText(t *testing.T, path string) string {
 // A rule on a metric that does not exist is valid, and never fires.
 func TestAlertsAreKnown(t *testing.T) {
 	rules := fileText(t, "alerts.yml")
-	metrics := fileText(t, "../docs/operations/monitoring.md") // generated from the collector
+	_, metrics, _ := strings.Cut(fileText(t, alertsPage), "<!--") // generated from the collector
 	for _, metric := range regexp.MustCompile(`libnetwork_\w+`).FindAllString(rules, -1) {
 		if !strings.Contains(metrics, "`"+metric+"`") {
 			t.Errorf("the daemon has no metric %s", metric)

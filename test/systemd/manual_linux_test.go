@@ -45,7 +45,7 @@ func lessons() []lesson {
 		{compose, []string{"Connect Docker", "Create the cluster", "Start the application", "Check it", "Restrict access", "Update nginx"}},
 		{"docs/guides/access.md", nil},
 		{"docs/operations/troubleshooting.md", []string{"Read the log"}},
-		{"docs/operations/alerts.md", nil},
+		{"docs/operations/monitoring.md", []string{"Alerts"}},
 		{"docs/operations/backup.md", []string{"Back up"}},
 		{"docs/operations/maintenance.md", nil},
 		{compose, []string{"Upgrade dnet", "Remove everything"}},
