@@ -48,9 +48,22 @@ func readPage(t *testing.T, path string) string {
 	return string(page)
 }
 
-// onBothSides types a page with the network's name as written, which sorts after bridge, docker_gwbridge, host and none, and
+const runPage = "docs/guides/dnet-run.md"
+
+// runSection returns the text below a second-level heading of the page on dnet run.
+func runSection(t *testing.T, heading string) string {
+	t.Helper()
+	_, text, found := strings.Cut(readPage(t, runPage), "\n## "+heading+"\n")
+	if !found {
+		t.Fatalf("%s has no section %q", runPage, heading)
+	}
+	text, _, _ = strings.Cut(text, "\n## ")
+	return text
+}
+
+// onBothSides types a section with the network's name as written, which sorts after bridge, docker_gwbridge, host and none, and
 // with one that sorts before them.
-func onBothSides(t *testing.T, path, written string, count int) {
+func onBothSides(t *testing.T, heading, written string, count int) {
 	t.Helper()
 	t.Parallel()
 	word := regexp.MustCompile(`\b` + written + `\b`)
@@ -58,7 +71,7 @@ func onBothSides(t *testing.T, path, written string, count int) {
 		t.Run(network, func(t *testing.T) {
 			beside(t, count)
 			hosts := newHosts(t, count, func(m *machine) { m.arguments = nil }) // with the default network
-			follow(t, hosts, word.ReplaceAllString(readPage(t, path), network))
+			follow(t, hosts, word.ReplaceAllString(runSection(t, heading), network))
 			if left := hosts[0].dnet("network", "ls", "--format", "{{.Name}}"); word.MatchString(left) || strings.Contains(left, "app") {
 				t.Errorf("the page leaves a network behind:\n%s", left)
 			}
@@ -67,19 +80,19 @@ func onBothSides(t *testing.T, path, written string, count int) {
 }
 
 func TestTryPage(t *testing.T) {
-	for _, step := range pages.Read(t, "../../docs/guides/try.md") {
+	for _, step := range pages.Read(t, "../../"+runPage, "Try it") {
 		if step.Terminal {
 			t.Fatalf("a block with prompts cannot be pasted: %s", step.Text)
 		}
 	}
-	onBothSides(t, "docs/guides/try.md", "shop", 3)
+	onBothSides(t, "Try it", "shop", 3)
 }
 
 // TestTryPageExposesNothing runs the page's first example, without its clean-up, in a directory that holds a secret file.
 // That file must not be served.
 func TestTryPageExposesNothing(t *testing.T) {
 	beside(t, 2)
-	example, _, found := strings.Cut(pages.Read(t, "../../docs/guides/try.md")[0].Text, "dnet rm ")
+	example, _, found := strings.Cut(pages.Read(t, "../../"+runPage, "Try it")[0].Text, "dnet rm ")
 	if !found {
 		t.Fatal("the example does not remove its container")
 	}
@@ -88,7 +101,7 @@ func TestTryPageExposesNothing(t *testing.T) {
 		"```sh\n# host2\ncurl -s --max-time 20 http://192.0.2.1:8080/ || echo status $?\n#> status 7\n```\n")
 }
 
-func TestRunPage(t *testing.T) { onBothSides(t, "docs/guides/dnet-run.md", "web", 1) }
+func TestRunPage(t *testing.T) { onBothSides(t, "Step by step", "web", 1) }
 
 func TestApplyPage(t *testing.T) {
 	beside(t, 1)

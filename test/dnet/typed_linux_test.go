@@ -27,10 +27,6 @@ func TestWhatDockerUsersType(t *testing.T) {
 	beside(t, 1)
 	m := newMachine(t, kerneltest.NewNamespace(t))
 	m.start()
-	page, err := os.ReadFile("../../docs/guides/dnet-run.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	worksOrAdvises := func(typed string) {
 		out, err := m.typed(typed)
 		if err != nil && !strings.Contains(out, "; ") && !strings.Contains(out, "\n  ") {
@@ -38,7 +34,7 @@ func TestWhatDockerUsersType(t *testing.T) {
 		}
 	}
 	everyday := 0
-	for line := range strings.Lines(string(page)) {
+	for line := range strings.Lines(runSection(t, "Equivalents of Docker's commands")) {
 		if strings.HasPrefix(line, "dnet ") { // the same as Docker's command
 			everyday++
 			if match := runFlags.FindStringSubmatch(strings.TrimSpace(line)); match != nil {

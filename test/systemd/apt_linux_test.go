@@ -24,5 +24,5 @@ func TestAptRepository(t *testing.T) {
 	h.Await(t, "curl -fsS -o /dev/null http://127.0.0.1:8000/dists/stable/InRelease")
 
 	c.typist.Follow(t, pages.Read(t, "../../docs/install.md", "With apt"))
-	c.typist.Follow(t, pages.Read(t, "../../docs/getting-started.md"))
+	c.typist.Follow(t, section(t, "One host"))
 }

@@ -110,7 +110,7 @@ func (h *host) state(t *testing.T) []string {
 	return strings.Split(network+services, "\n")
 }
 
-// pasteReadme pastes the installation from source and, without a pause, the first example of docs/guides/try.md.
+// pasteReadme pastes the installation from source and, without a pause, the first example of docs/guides/dnet-run.md.
 // Then it runs the README's Go program beside the daemon.
 func (h *host) pasteReadme(t *testing.T) {
 	h.Run(t, "apt-get update; apt-get install -y --no-install-recommends curl python3")
@@ -123,7 +123,7 @@ func (h *host) pasteReadme(t *testing.T) {
 		}
 		return string(match[1])
 	}
-	example := pages.Read(t, "../../docs/guides/try.md")[0]
+	example := pages.Read(t, "../../docs/guides/dnet-run.md", "Try it")[0]
 	example.Text = inCheckout + block("docs/install.md", `\n(make install.*?)`) + example.Text
 	typist := pages.Typist{Run: func(_, script string) (string, error) { return h.tryWithin(30*time.Minute, script) }}
 	typist.Type(t, h.name, example)

@@ -24,7 +24,7 @@ func TestSections(t *testing.T) {
 	check(t, err)
 	var headings []string
 	for _, m := range regexp.MustCompile(`(?m)^## (.*)$`).FindAllStringSubmatch(string(page), -1) {
-		if m[1] == "Without dnet compose" {
+		if m[1] == "Three hosts" || m[1] == "Move an existing project" {
 			if _, err := pages.Parse(string(page), m[1]); err == nil {
 				t.Errorf("the section %q has commands, and no test types them", m[1])
 			}
@@ -35,7 +35,7 @@ func TestSections(t *testing.T) {
 		section(t, m[1])
 	}
 	typed := []string{
-		"Install", "Connect Docker", "Create the cluster", "Start the application", "Check it",
+		"One host", "Install", "Connect Docker", "Create the cluster", "Start the application", "Check it",
 		"Restrict access", "Update nginx", "Upgrade dnet", "Remove everything",
 	}
 	if !slices.Equal(headings, typed) {

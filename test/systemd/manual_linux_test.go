@@ -25,9 +25,9 @@ func lessons() []lesson {
 	const compose = "docs/guides/compose-quadlet.md"
 	return []lesson{
 		{compose, []string{"Install"}},
-		{"docs/guides/try.md", nil},
+		{"docs/guides/dnet-run.md", []string{"Try it"}},
 		{"docs/guides/clusters.md", []string{"Dissolve a cluster"}},
-		{"docs/getting-started.md", nil},
+		{compose, []string{"One host"}},
 		{"docs/runtimes/docker.md", []string{"Set up"}},
 		{"docs/runtimes/podman.md", []string{"Set up"}},
 		{"docs/guides/services.md", nil},
@@ -36,7 +36,7 @@ func lessons() []lesson {
 		{"docs/guides/flows.md", nil},
 		{"docs/guides/dns.md", nil},
 		{"docs/guides/apply.md", nil},
-		{"docs/guides/dnet-run.md", nil},
+		{"docs/guides/dnet-run.md", []string{"Step by step"}},
 		{"docs/guides/migration.md", nil},
 		{"docs/guides/clusters.md", []string{"Create a cluster", "Remove a host", "Join from a script"}},
 		{startPage, []string{"If you already have a cluster", "The application today", "Move it", "Rolling updates", "Go back"}},
