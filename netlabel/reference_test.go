@@ -14,8 +14,8 @@ import (
 	"testing"
 )
 
-// introduction is what the page says before the labels.
-const introduction = `# Label constants
+// introduction is what the section says before the labels.
+const introduction = `## Label constants
 
 Package ` + "`netlabel`" + ` has a constant for each label of the legacy API. ` + "`go doc -all ./netlabel`" + ` gives the Go type of each value, and
 [options](../reference/options.md) the accepted values and defaults. This table is generated from the package.
@@ -69,11 +69,17 @@ func page(t *testing.T) string {
 	return b.String()
 }
 
-// TestReference keeps docs/library/labels.md equal to the package. Regenerate it with
+// TestReference keeps the last section of docs/library/legacy-api.md equal to the package. Regenerate it with
 // UPDATE=1.
 func TestReference(t *testing.T) {
-	const path = "../docs/library/labels.md"
-	want := page(t)
+	const path = "../docs/library/legacy-api.md"
+	before, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	heading, _, _ := strings.Cut(introduction, "\n")
+	head, _, _ := strings.Cut(string(before), heading)
+	want := head + page(t)
 	if os.Getenv("UPDATE") != "" {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 			t.Fatal(err)

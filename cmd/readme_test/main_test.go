@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-const legacyExamples = "docs/library/legacy-examples.md"
+const legacyExamples = "docs/library/legacy-api.md"
 
 func page(t *testing.T, path string) string {
 	t.Helper()

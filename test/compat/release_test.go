@@ -2,7 +2,7 @@
 // settings, metrics and stored data. It also tests the deprecated alias packages, which share this one test binary.
 //
 // Each directory in testdata is the recording of one release and never changes. Its file breaks.txt, if any, lists the
-// accepted breaks, which CHANGELOG.md or docs/library/api-changes.md explains. To record a release, build
+// accepted breaks, which CHANGELOG.md or docs/library/legacy-api.md explains. To record a release, build
 // it and run, as root:
 //
 //	go test ./test/compat -record VERSION -source CHECKOUT -programs CHECKOUT/bin

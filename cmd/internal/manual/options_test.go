@@ -67,7 +67,8 @@ func TestOptionsHaveTheirDrivers(t *testing.T) {
 }
 
 func TestOptionsAreListed(t *testing.T) {
-	listed := spans(readFile(t, optionsPage) + readFile(t, "docs/library/labels.md"))
+	_, labels, _ := strings.Cut(readFile(t, "docs/library/legacy-api.md"), "\n## Label constants\n")
+	listed := spans(readFile(t, optionsPage) + labels)
 	for name, page := range readPages(t) {
 		for _, match := range longName.FindAllString(page, -1) {
 			if option := match[:len(match)-1]; !slices.Contains(listed, option) {

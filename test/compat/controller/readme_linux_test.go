@@ -23,7 +23,7 @@ import (
 func TestReadmePublishes(t *testing.T) {
 	l := fixture.NewLAN(t)
 	source := ""
-	for _, code := range fixture.Snippets(t, "../../../docs/library/legacy-examples.md", "go") {
+	for _, code := range fixture.Snippets(t, "../../../docs/library/legacy-api.md", "go") {
 		if strings.Contains(code, "OptionPortMapping") {
 			source = code
 		}
