@@ -3,7 +3,7 @@
 //
 //	import _ "github.com/docker/libnetwork/dhcp"
 //
-// See docs/guides/dhcp.md for its use.
+// See docs/reference/drivers/macvlan.md for its use.
 package dhcp
 
 import (

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
-// TestSLAAC: a container whose interface listens to the LAN's router has an IPv6 address besides, as docs/guides/dhcp.md says.
+// TestSLAAC: a container whose interface listens to the LAN's router has an IPv6 address besides, as docs/reference/drivers/macvlan.md says.
 func TestSLAAC(t *testing.T) {
 	kerneltest.NeedFeature(t, kerneltest.FeatureMacvlan)
 	l, ctx := newLAN(t), t.Context()

@@ -2,7 +2,7 @@
 // their own IP addresses on it.
 //
 // The driver is stateless: its results depend only on the network and endpoint records passed to it. Its options are
-// listed in docs/reference/drivers/ipvlan.md.
+// listed in docs/reference/drivers/macvlan.md.
 package ipvlan
 
 import (
