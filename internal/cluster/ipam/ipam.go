@@ -6,6 +6,8 @@
 //
 // Each host also claims a few "spare" addresses in advance, so that containers can start while the cluster store has no
 // quorum.
+//
+// README.md has the states of an address, and explains why a new container never inherits an old one's access.
 package ipam
 
 import (

@@ -8,7 +8,7 @@
 // A routed floating address is one that hosts name in their configuration, each with a command. All of them answer at
 // it. The cluster store decides which is the holder, and the holder's command makes a router send the address there.
 //
-// The states and transitions of both kinds are in docs/internals/floating.md.
+// The states and transitions of both kinds are in README.md.
 package floating
 
 import (
