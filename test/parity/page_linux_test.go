@@ -20,7 +20,7 @@ const pageText = `# Differences from Docker's bridge
 This page lists where an [overlay network](docker.md#dnet-managed-networks) does not behave like a bridge network of Docker 28.
 Earlier versions have [further limits](docker.md#before-docker-28). Docker 29 lists a container's exposed ports on an internal bridge network, but not on an internal overlay.
 
-[A test](../internals/testing.md#parity-with-dockers-bridge) has a row for each network key of a Compose file, each network flag of ` + "`docker run` and `docker network`" + `, and each Compose command
+[A test](../../test/parity/doc.go) has a row for each network key of a Compose file, each network flag of ` + "`docker run` and `docker network`" + `, and each Compose command
 that acts on containers. It runs each on a bridge and on an overlay across two hosts, and compares names, reachability, client addresses and published ports.
 
 | Rows | Equal | Refused | Different |
