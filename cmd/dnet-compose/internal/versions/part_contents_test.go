@@ -39,6 +39,14 @@ func TestIncompleteRecordIsRefused(t *testing.T) {
 	}
 }
 
+func TestRecordWithAMissingVersionIsRefused(t *testing.T) {
+	for _, fields := range []string{`"services": {"web": null}`, `"services": {"web": {}}`, `"services": {}, "rollout": {"next": {"web": null}}`} {
+		if _, err := Parse([]byte(`{"format": 2, "id": "a", "clock": {}, "details": {}, "hosts": {}, ` + fields + `}`)); err == nil {
+			t.Errorf("%s is accepted", fields)
+		}
+	}
+}
+
 func TestEntriesOfDifferentCopiesStayApart(t *testing.T) {
 	otherService := copyOn("a", Superseded)
 	otherService.Service = "cache"

@@ -1,8 +1,12 @@
 package versions
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/projecttest"
 )
 
 // newPart returns a record with a clock, in which a database has a copy in some state on the host "a".
@@ -47,4 +51,54 @@ func TestMerge(t *testing.T) {
 			t.Errorf("%s: the clock is %v", test.name, merged.Clock)
 		}
 	}
+}
+
+func TestPartsHideAndRestoreTheDefinitions(t *testing.T) {
+	version := func(password string) *Version {
+		return &Version{Sum: fmt.Sprint(len(password)), Private: Private{Definition: Definition{"environment": encode(password)}}}
+	}
+
+	r := NewRecord()
+	r.Services["db"] = &ServiceVersions{Current: version("db-current"), Previous: version("db-previous")}
+	r.Services["web"] = &ServiceVersions{Current: version("web-current")}
+	r.Pending = &PendingDeployment{Next: map[string]*Version{"db": version("db-next"), "cache": version("cache-next")}}
+	r.Details["db"] = Details{Secrets: map[string]string{"PASSWORD": "db-secret"}}
+
+	var parts []*Record
+	services := []string{"cache", "db", "web"}
+	for _, own := range services {
+		stored, err := r.Part(func(service string) bool { return service == own })
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, service := range services {
+			if strings.Contains(string(stored), `"`+service+"-") != (service == own) {
+				t.Errorf("the part for %s is wrong about the passwords of %s: %s", own, service, stored)
+			}
+		}
+
+		parts = append(parts, decode[*Record](t, string(stored)))
+	}
+
+	projecttest.Prints(t, "the merged record", string(encode(Merge(parts))), string(encode(r)))
+}
+
+func TestNewPartWinsAlthoughTheClockHasGoneBack(t *testing.T) {
+	future := time.Now().AddDate(10, 0, 0).UnixMilli()
+	older := newPart("older", map[string]int64{"a": future}, Live, 1)
+	newer := newPart("newer", map[string]int64{"a": future}, Live, 1)
+	newer.Advance([]string{"a"})
+
+	projecttest.Prints(t, "the winner", Merge([]*Record{older, newer}).ID, "newer")
+}
+
+func TestDivergedPartsKeepTheHighestStamps(t *testing.T) {
+	first := newPart("first", map[string]int64{"a": 2}, Live, 1)
+	first.SetStamp("a", 9)
+	first.SetStamp("b", 1)
+
+	other := newPart("other", map[string]int64{"b": 1}, Live, 1)
+	other.Stamps = map[string]int64{"a": 3, "b": 4, "c": 5}
+
+	projecttest.Prints(t, "the stamps", Merge([]*Record{first, other}).Stamps, "map[a:9 b:4 c:5]")
 }

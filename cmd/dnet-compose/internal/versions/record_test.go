@@ -82,6 +82,15 @@ func TestFirstFormatKeepsTheWayBack(t *testing.T) {
 	}
 }
 
+func TestFirstFormatSkipsOnlyTheServiceWithoutVersions(t *testing.T) {
+	record, err := Parse([]byte(`{"format": 1, "id": "a", "hosts": {}, "deployment": 2, "services": {
+		"app": {"rolled_back": true}, "web": {"good": [{"definition": {"image": "1"}, "replicas": {}}], "deployment": 1}}}`))
+
+	if err != nil || len(record.Services) != 1 || record.Of("web").Current == nil || record.LastDeployment != nil {
+		t.Errorf("got %+v, %v", record, err)
+	}
+}
+
 func TestSecondFormatOpensWhole(t *testing.T) {
 	record, stored := parseFile(t, "testdata/record-2.json")
 	if got, want := encode(record), encode(json.RawMessage(stored)); !bytes.Equal(got, want) {
