@@ -1,0 +1,105 @@
+package record
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/console"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/projecttest"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/surveytest"
+	"github.com/docker/libnetwork/httpapi"
+)
+
+// fakeAgent stores the blobs of one project, by name.
+type fakeAgent struct {
+	agent.Host
+	readErr, writeErr error
+
+	mu    sync.Mutex
+	blobs map[string][]byte
+}
+
+func (a *fakeAgent) ReadBlob(_ context.Context, _, name string) ([]byte, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	if a.readErr != nil {
+		return nil, a.readErr
+	}
+
+	return a.blobs[name], nil
+}
+
+func (a *fakeAgent) WriteBlob(_ context.Context, _, name string, data []byte) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	if a.writeErr == nil {
+		a.blobs[name] = data
+	}
+
+	return a.writeErr
+}
+
+// site has the administrators a and b and the worker w, which run "web", "db" and "cache". The command runs on host a.
+type site struct {
+	t       *testing.T
+	project *project.Project
+	fleet   *fleet.Fleet
+	members []httpapi.Host
+	agents  map[string]*fakeAgent
+
+	mu      sync.Mutex
+	printed strings.Builder
+}
+
+func newSite(t *testing.T) *site {
+	model := projecttest.Load(t, "services: {web: {image: x}, db: {image: x}, cache: {image: x}}")
+	s := &site{t: t, project: surveytest.Place(t, model, "a web;b db;w cache"), agents: map[string]*fakeAgent{}}
+	s.fleet = fleet.New(s.project, fleet.Config{Console: &console.Console{Notef: s.note}})
+
+	for _, name := range []string{"a", "b", "w"} {
+		s.agents[name] = &fakeAgent{blobs: map[string][]byte{}}
+		s.members = append(s.members, httpapi.Host{ID: name, Name: name, Worker: name == "w"})
+
+		h := &fleet.Host{Facts: survey.Facts{Name: name, ID: name}}
+		h.Link.Agent = s.agents[name]
+		s.fleet.Hosts = append(s.fleet.Hosts, h)
+	}
+
+	s.fleet.Local = s.agents["a"]
+	s.fleet.Self.ControllerID = "a"
+
+	return s
+}
+
+func (s *site) note(format string, args ...any) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	fmt.Fprintf(&s.printed, format, args...)
+}
+
+func (s *site) read() *Store { return Read(s.t.Context(), s.fleet, s.project, s.members) }
+
+// start adds a container with a hash to a host, and returns its fingerprint.
+func (s *site) start(host, service, hash string) string {
+	surveytest.StartContainer(&s.fleet.FindHost(host).Facts, service).Labels[project.LabelHash] = hash
+
+	return hash + " "
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+
+	if err != nil {
+		t.Fatal(err)
+	}
+}
