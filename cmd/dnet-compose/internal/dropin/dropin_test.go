@@ -43,6 +43,7 @@ func TestCommandLines(t *testing.T) {
 		"docker-compose -H tcp://other:2376 up":               docker,
 		"docker -c other compose up":                          docker,
 		"DOCKER_HOST=unix:///rootless.sock docker-compose up": docker,
+		"DOCKER_HOST=unix:///with.sock docker-compose -cb up": docker,
 		"DOCKER_CONTEXT=other docker compose up":              docker,
 	} {
 		t.Run(line, func(t *testing.T) {
@@ -92,6 +93,7 @@ func TestWhoRunsACommand(t *testing.T) {
 		"another project":          {facts{directory: here, doubt: "the daemon is down"}, "docker docker"},
 		"back on one host":         {facts{directory: here, deployedFrom: []string{here}}, "docker docker"},
 		"from another directory":   {facts{directory: here, hasHostsFile: true, deployedFrom: []string{"/other"}, notices: inUse}, "refused warned"},
+		"beside its directory":     {facts{directory: t.TempDir(), hasHostsFile: true, deployedFrom: []string{releases}, notices: inUse}, "refused warned"},
 		"a copy without the hosts": {facts{directory: here, deployedFrom: []string{"/other"}, notices: inUse}, "refused warned"},
 		"a copy under with":        {facts{directory: here, isSessionProject: true}, "refused warned"},
 		"in doubt":                 {facts{directory: here, hasHostsFile: true, doubt: "the daemon is down"}, "refused warned"},

@@ -100,6 +100,22 @@ func TestWhoRunsUpOnAHost(t *testing.T) {
 	}
 }
 
+// Root reads the record without sudo, so it must not skip that as another user may.
+func TestOnlyRootAlwaysReadsTheRecord(t *testing.T) {
+	t.Chdir(t.TempDir())
+
+	from := localSources()
+	fake := machine{record: &versions.Record{Outline: &versions.Outline{Directory: "/srv/shop"}}}.sources()
+	from.askDaemon = fake.askDaemon
+	from.readNotices = fake.readNotices
+	from.readRecord = fake.readRecord
+
+	found := gatherFacts(t.Context(), parseCommandLine(strings.Fields("compose -p shop down"), true), session{}, from)
+	if hasRead := len(found.deployedFrom) > 0; hasRead != (os.Geteuid() == 0) {
+		t.Errorf("user %d has found %+v", os.Geteuid(), found)
+	}
+}
+
 func TestNoticesAreReadFromDocker(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "s")
 	serve(t, socket, func(w http.ResponseWriter, r *http.Request) {
