@@ -1,16 +1,32 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// MinReadyTime is how long the first new container of a service must have run before the last old one stops. A version
-// that passes its health check and then crashes would otherwise reach all hosts first.
+// MinReadyTime is how long the first new container of a service must have run before the last old one stops, unless the service
+// sets its monitor. A version that passes its health check and then crashes would otherwise reach all hosts first.
 const MinReadyTime = 5 * time.Second
+
+// minReadyTimeOf returns the minimum ready time of a new container. A rollback has none, because its version has run before.
+func (w *Watcher) minReadyTimeOf(c *Watched) time.Duration {
+	if w.request.Kind == plan.Restore {
+		return 0
+	}
+
+	return cmp.Or(w.project.MonitorOf(c.Container.Service(w.project.Name)), MinReadyTime)
+}
+
+func (w *Watcher) isTooYoung(c *Watched) bool {
+	return c != nil && time.Since(c.began) < w.minReadyTimeOf(c)
+}
 
 // AwaitMinReady waits for the minimum ready time if a service would lose its last old container when some containers stop. It
 // then fails if a container that the command has found ready has failed since.
@@ -19,18 +35,41 @@ func (w *Watcher) AwaitMinReady(ctx context.Context, stopping []*Watched) error 
 		return nil
 	}
 
+	return w.awaitUptime(ctx, func() *Watched { return w.findTooYoung(stopping) })
+}
+
+// AwaitMonitors waits until the first new container of each service that sets its monitor has run for that long, even if no old
+// container is left. It then fails if a container that the command has found ready has failed since.
+func (w *Watcher) AwaitMonitors(ctx context.Context) error {
+	monitored := lists.Filter(w.project.All(), func(service string) bool {
+		return w.request.Kind == plan.Deploy && w.project.MonitorOf(service) > 0
+	})
+
+	return w.awaitUptime(ctx, func() *Watched {
+		return lists.Find(lists.Map(monitored, w.findFirstReplica), w.isTooYoung)
+	})
+}
+
+// awaitUptime rechecks the ready containers until findTooYoung returns nil.
+func (w *Watcher) awaitUptime(ctx context.Context, findTooYoung func() *Watched) error {
 	status := w.BeginWait()
 	defer status.End()
 
-	for {
+	for isFirst := true; ; isFirst = false {
 		// The uptime is read first, so that the last inspection comes after the minimum ready time.
-		tooYoung := w.findTooYoung(stopping)
+		tooYoung := findTooYoung()
 		if err := w.Recheck(ctx); err != nil || tooYoung == nil {
 			return err
 		}
 
-		status.Show(tooYoung.describe("has not run for " + MinReadyTime.String() + " yet"))
-		if err := backoff.Sleep(ctx, min(MinReadyTime-time.Since(tooYoung.began), maxPollPause)); err != nil {
+		minReadyTime := w.minReadyTimeOf(tooYoung)
+		reason := tooYoung.describe("has not run for " + minReadyTime.String() + " yet")
+		status.Show(reason)
+		if isFirst && minReadyTime > MinReadyTime && !w.ShowsWaits() {
+			w.Notef("waiting: %s\n", reason)
+		}
+
+		if err := backoff.Sleep(ctx, min(minReadyTime-time.Since(tooYoung.began), maxPollPause)); err != nil {
 			return context.Cause(ctx)
 		}
 	}
@@ -44,16 +83,15 @@ func (w *Watcher) findTooYoung(stopping []*Watched) *Watched {
 			continue
 		}
 
-		isReplica := func(c *Watched) bool { return c.Container.Service(w.project.Name) == service }
 		isPeer := func(c *Watched) bool {
 			return c.Host != old.Host && w.project.ArePeers(service, c.Container.Service(w.project.Name))
 		}
 
-		first := w.findFirstStarted(isReplica)
+		first := w.findFirstReplica(service)
 		if first == nil {
 			first = w.findFirstStarted(isPeer)
 		}
-		if first != nil && time.Since(first.began) < MinReadyTime {
+		if w.isTooYoung(first) {
 			return first
 		}
 	}
@@ -81,6 +119,10 @@ func (w *Watcher) keepsOldContainer(service string, stopping []*Watched) bool {
 	}
 
 	return false
+}
+
+func (w *Watcher) findFirstReplica(service string) *Watched {
+	return w.findFirstStarted(func(c *Watched) bool { return c.Container.Service(w.project.Name) == service })
 }
 
 // findFirstStarted returns the longest-running of the matching containers that the command has started and found ready,

@@ -75,6 +75,10 @@ func (p *planner) warnOfIgnoredSettings() {
 			p.Warn("service %q stops before its new container starts, because of --wait=false", name)
 		}
 
+		if monitor := p.project.MonitorOf(name); monitor < 0 {
+			p.Refuse("service %q: update_config.monitor is %s; want a time above zero, such as 1s", name, monitor)
+		}
+
 		keys := swarmKeys(s.Deploy)
 		if p.overrides.StartsFirst(s) {
 			keys = lists.Filter(keys, func(key string) bool { return key != "update_config.parallelism" })
@@ -107,7 +111,6 @@ func swarmKeys(d *types.DeployConfig) (out []string) {
 		"update_config.parallelism":       update.Parallelism != nil,
 		"update_config.delay":             update.Delay != 0,
 		"update_config.failure_action":    !slices.Contains([]string{"", "pause", project.OptRollback}, update.FailureAction),
-		"update_config.monitor":           update.Monitor != 0,
 		"update_config.max_failure_ratio": update.MaxFailureRatio != 0,
 	}
 

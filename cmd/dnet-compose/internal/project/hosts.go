@@ -107,20 +107,21 @@ func (f *hostsFile) addOptions(kind, key string, words []string, line int) error
 	if kind == "service" {
 		allowed = []string{
 			OptDockerAPI, OptStartFirst, OptRollback, OptPreferLocal, OptDNSRR, OptNamed, OptBypassFirewall,
-			OptParallelism + "=N", OptPlainData + "=PATH",
+			OptParallelism + "=N", OptMonitor + "=DURATION", OptPlainData + "=PATH",
 		}
 		options = &f.serviceOptions
 	}
 
+	withValue := map[string]func(service, word string, line int) error{
+		OptParallelism: f.addParallelism,
+		OptMonitor:     f.addMonitor,
+		OptPlainData:   f.addPlainData,
+	}
+
 	for _, word := range words {
-		if kind == "service" && strings.HasPrefix(word, OptParallelism) {
-			if err := f.addParallelism(key, word, line); err != nil {
-				return err
-			}
-			continue
-		}
-		if kind == "service" && strings.HasPrefix(word, OptPlainData) {
-			if err := f.addPlainData(key, word, line); err != nil {
+		name, _, _ := strings.Cut(word, "=")
+		if add := withValue[name]; kind == "service" && add != nil {
+			if err := add(key, word, line); err != nil {
 				return err
 			}
 			continue

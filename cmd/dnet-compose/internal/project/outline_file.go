@@ -109,8 +109,7 @@ func (p *Project) ListOutlined(recorded versions.Outline) []string {
 		return nil
 	}
 
-	isSameOption := func(one, other lineOption) bool { return one.key == other.key && one.option == other.option }
-	if !slices.EqualFunc(slices.Concat(earlier.networkOptions, earlier.serviceOptions), slices.Concat(p.networkOptions, p.serviceOptions), isSameOption) {
+	if !slices.Equal(earlier.listOptions(), p.listOptions()) {
 		return nil
 	}
 
@@ -121,4 +120,9 @@ func (p *Project) ListOutlined(recorded versions.Outline) []string {
 		}
 		return reflect.DeepEqual(before.Services[name], now.Services[name])
 	})
+}
+
+// listOptions returns the options of all networks and services. They are sorted, because the record moves some to its end.
+func (f *hostsFile) listOptions() []string {
+	return lists.SortUnique(lists.Map(slices.Concat(f.networkOptions, f.serviceOptions), func(o lineOption) string { return o.key + " " + o.option }))
 }

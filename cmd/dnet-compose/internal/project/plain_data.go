@@ -77,31 +77,3 @@ func (p *Project) SuggestPlainData(service string) string {
 	return fmt.Sprintf("\nif its data is only files such as uploads, add this to %s, but never for a database, which it would corrupt: service %s: %s",
 		p.FileName(), service, strings.Join(options, " "))
 }
-
-// formatPlainData returns lines of compose.hosts with all options "plain-data=PATH".
-func (f *hostsFile) formatPlainData() string {
-	var text strings.Builder
-	for _, o := range f.serviceOptions {
-		if parsePlainData(o.option) != "" {
-			fmt.Fprintf(&text, "\nservice %s: %s", o.key, o.option)
-		}
-	}
-
-	return text.String()
-}
-
-// dropPlainData returns a line of compose.hosts without its options "plain-data=PATH", and whether it had any.
-func dropPlainData(line string) (_ string, hadAny bool) {
-	match := optionLine.FindStringSubmatch(line)
-	if match == nil {
-		return line, false
-	}
-
-	words := splitWords(match[3])
-	others := lists.Filter(words, func(word string) bool { return parsePlainData(word) == "" })
-	if len(others) == 0 {
-		return "", len(words) > 0
-	}
-
-	return match[1] + " " + match[2] + ": " + strings.Join(others, " "), len(others) < len(words)
-}

@@ -1,11 +1,13 @@
 package project
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -114,6 +116,55 @@ func (p *Project) ParallelismOf(s types.ServiceConfig) (hosts uint64, isSet bool
 	}
 
 	return *s.Deploy.UpdateConfig.Parallelism, true
+}
+
+// OptMonitor begins the option "monitor=DURATION" of a service in compose.hosts, which means the same as
+// deploy.update_config.monitor.
+const OptMonitor = "monitor"
+
+// addMonitor adds the option "monitor=DURATION" from a service's line.
+func (f *hostsFile) addMonitor(service, word string, line int) error {
+	if parseMonitor(word) <= 0 {
+		return fmt.Errorf("option %q is invalid; want a time above zero, as in %s=1s", word, OptMonitor)
+	}
+	if f.findMonitor(service) > 0 {
+		return fmt.Errorf("service %q has the option %s twice", service, OptMonitor)
+	}
+
+	f.serviceOptions = append(f.serviceOptions, lineOption{key: service, option: word, line: line})
+
+	return nil
+}
+
+// parseMonitor returns the time in an option "monitor=DURATION", or 0 for any other word.
+func parseMonitor(word string) time.Duration {
+	text, isOption := strings.CutPrefix(word, OptMonitor+"=")
+	duration, err := time.ParseDuration(text)
+	if !isOption || err != nil {
+		return 0
+	}
+
+	return duration
+}
+
+func (f *hostsFile) findMonitor(service string) time.Duration {
+	for _, o := range f.serviceOptions {
+		if duration := parseMonitor(o.option); duration > 0 && o.key == service {
+			return duration
+		}
+	}
+
+	return 0
+}
+
+// MonitorOf returns a service's monitor from compose.hosts, or else from the Compose file. It returns 0 if neither has one.
+func (p *Project) MonitorOf(service string) time.Duration {
+	var inFile time.Duration
+	if d := p.Services[service].Deploy; d != nil && d.UpdateConfig != nil {
+		inFile = time.Duration(d.UpdateConfig.Monitor)
+	}
+
+	return cmp.Or(p.findMonitor(service), inFile)
 }
 
 // OptBypassFirewall is a service's option in compose.hosts. With it, the user agrees that dnet publishes the service's ports

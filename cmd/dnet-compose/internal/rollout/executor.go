@@ -197,7 +197,7 @@ func (e *Executor) verify(ctx context.Context) error {
 	if err := e.watcher.AwaitServices(ctx, e.Project.All()); err != nil {
 		return err
 	}
-	if err := e.watcher.Recheck(ctx); err != nil {
+	if err := e.watcher.AwaitMonitors(ctx); err != nil {
 		return err
 	}
 
