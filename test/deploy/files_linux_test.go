@@ -32,13 +32,13 @@ const (
 
 // newFleetWithLogins starts hosts that have the user "deploy", without any rights. Such a user can run the programs,
 // wherever the test has found them.
-func newFleetWithLogins(t *testing.T, size int) fleet {
+func newFleetWithLogins(t *testing.T, size int, changes ...func(*host)) fleet {
 	kerneltest.NeedLong(t)
 	if _, err := exec.LookPath("sudo"); err != nil {
 		t.Skip("needs sudo")
 	}
 
-	f := newFleet(t, size, func(h *host) { install(t, h, h.Programs) })
+	f := newFleet(t, size, append(changes, func(h *host) { install(t, h, h.Programs) })...)
 	for _, h := range f {
 		h.Run(t, addLoginScript+`install "$(command -v docker)" `+testhost.ProgramsDir+`
 			cd /var/lib/client/cli-plugins; install docker-compose copy; mv copy docker-compose`)

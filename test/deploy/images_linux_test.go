@@ -2,14 +2,12 @@ package deploy
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/test/binaries"
 )
 
 // withContainerdStore gives containerd's image store to the hosts with some numbers, and the classic one to the others.
@@ -83,55 +81,37 @@ func TestLayersAndOldImages(t *testing.T) {
 	}
 }
 
-// busySeconds returns the CPU time that this machine has used since its boot.
-func busySeconds(t testing.TB) float64 {
-	const ticksPerSecond = 100
+// TestReleaseReadsOnlyItsNewLayers counts the bytes that the builder's Docker writes to its clients, for root and for a login with sudo.
+func TestReleaseReadsOnlyItsNewLayers(t *testing.T) {
+	const limit = 1_000_000
 
-	text, err := os.ReadFile("/proc/stat")
-	check(t, err)
+	for name, containerd := range map[string][]int{"classic": nil, "containerd": {1, 2}} {
+		t.Run(name, func(t *testing.T) {
+			p := project{fleet: newFleetWithLogins(t, 2, withContainerdStore(containerd...)), t: t, name: "layers"}
+			p.fleet[0].Run(t, allowSudoScript+allowSocketsScript)
+			image(t, p.fleet[0], "box", "one")
+			p.place("host1", "root@host2 web")
 
-	var user, nice, system, idle, waiting, interrupts, softInterrupts float64
-	_, err = fmt.Sscan(strings.TrimPrefix(string(text), "cpu"),
-		&user, &nice, &system, &idle, &waiting, &interrupts, &softInterrupts)
-	check(t, err)
+			countWritten := func() int {
+				count, err := strconv.Atoi(p.run("sed -n 's/^wchar: //p' /proc/$(cat /run/docker.pid)/io"))
+				check(t, err)
+				return count
+			}
 
-	return (user + nice + system + interrupts + softInterrupts) / ticksPerSecond
-}
+			for _, megabytes := range []int{2, 20} {
+				p.run(fmt.Sprintf("head -c %d000000 /dev/urandom >libraries; echo 0 >version; dnet compose up --build", megabytes))
 
-// BenchmarkGoalSmallRelease deploys a one-line change to an image of 300 MB, and compares the CPU time of all hosts to
-// that with the previous release. It needs an idle machine. With -short, the image is too small for the goals.
-func BenchmarkGoalSmallRelease(b *testing.B) {
-	const megabytesGoal, cpuGoal = 2, 1.2 // the previous release also sends only the new layers
+				for i, prefix := range []string{"", asLogin} {
+					p.run(fmt.Sprintf("echo %d >version; docker build --tag localhost/layers .", i+1))
+					before := countWritten()
+					output := p.run(prefix+"dnet compose up", ": received ")
 
-	size := 300
-	if testing.Short() {
-		size = 5
-	}
-
-	release := func(p project, version string) (megabytes, cpuSeconds float64) {
-		p.run("echo " + version + " >version; docker build --tag localhost/layers .")
-
-		before := busySeconds(b)
-		megabytes = p.sentMegabytes("dnet compose up", "changed: host2, host3;")
-
-		return megabytes, busySeconds(b) - before
-	}
-
-	for b.Loop() {
-		previous := binaries.Previous(b)
-		p := newLayersProject(b, size, func(h *host) { install(b, h, previous) })
-		previousMegabytes, previousCPU := release(p, "1")
-
-		upgrade(b, p.fleet...)
-		megabytes, cpu := release(p, "2")
-
-		b.ReportMetric(0, "ns/op")
-		b.ReportMetric(megabytes, "MB")
-		b.ReportMetric(previousMegabytes, "previous-MB")
-		b.ReportMetric(cpu/previousCPU, "CPU-ratio")
-		if !testing.Short() && (megabytes > megabytesGoal || cpu/previousCPU > cpuGoal) {
-			b.Errorf("sends %.1f MB, in %.2f of the previous release's CPU time; the goals are %d and %.1f",
-				megabytes, cpu/previousCPU, megabytesGoal, cpuGoal)
-		}
+					if written := countWritten() - before; written > limit || strings.Contains(output, "second attempt") {
+						t.Errorf("on a base of %d MB, Docker writes %d bytes for %sdnet compose up:\n%s", megabytes, written, prefix, output)
+					}
+					p.fleet[1].Run(t, fmt.Sprintf("docker exec layers-web-1 grep %d /version", i+1))
+				}
+			}
+		})
 	}
 }

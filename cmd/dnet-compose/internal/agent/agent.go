@@ -39,6 +39,8 @@ type Host interface {
 	Lock(ctx context.Context, project string) error
 	// Survey returns the facts about the host, including the type of the file at each of the paths.
 	Survey(ctx context.Context, paths []string) (Facts, error)
+	// ExportImage calls images.Docker.WriteSelection on the host. An agent of 0.8.0 returns errors.ErrUnsupported.
+	ExportImage(ctx context.Context, q ImageQuery, to io.Writer) error
 	// Send writes the contents of a batch's files, for Stage on another host.
 	Send(ctx context.Context, batch mounted.Batch, to io.Writer) error
 	// Scan, DescribeSources, Stage and Install call the methods with these names on the host's mounted.Store.

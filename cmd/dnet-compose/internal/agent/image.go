@@ -19,7 +19,7 @@ type ImageQuery struct {
 	Selection  images.Selection
 }
 
-// ExportImage calls images.Docker.WriteSelection on the host. An agent of 0.8.0 returns errors.ErrUnsupported.
+// ExportImage implements Host.
 func (c *Client) ExportImage(ctx context.Context, q ImageQuery, to io.Writer) error {
 	err := download(ctx, c, "/image/export", q, to)
 	if errors.Is(err, ErrOldAgent) {
@@ -29,12 +29,17 @@ func (c *Client) ExportImage(ctx context.Context, q ImageQuery, to io.Writer) er
 	return err
 }
 
-func (l *Local) exportImage(ctx context.Context, q ImageQuery, to io.Writer) error {
+// ExportImage implements Host. It exports as root if it can, because only root may read the layers of Docker's classic store.
+func (l *Local) ExportImage(ctx context.Context, q ImageQuery, to io.Writer) error {
+	q.Socket = cmp.Or(q.Socket, DockerSocket()) // sudo clears DOCKER_HOST
+	if root := l.rootClient(); root != nil {
+		return root.ExportImage(ctx, q, to)
+	}
+
+	dial := func(ctx context.Context) (net.Conn, error) { return l.dialSocket(ctx, q.Socket) }
 	transport := &http.Transport{
 		DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return l.dialSocket(ctx, cmp.Or(q.Socket, DockerSocket()))
-		},
+		DialContext:       func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
 	}
 
 	send := func(ctx context.Context, method, path string, body io.Reader) (*http.Response, error) {
@@ -55,5 +60,5 @@ func (l *Local) exportImage(ctx context.Context, q ImageQuery, to io.Writer) err
 		return nil, fmt.Errorf("%s: %q", reply.Status, message)
 	}
 
-	return images.Docker{Request: send}.WriteSelection(ctx, q.ID, q.Selection, to)
+	return images.Docker{Request: send, Dial: dial}.WriteSelection(ctx, q.ID, q.Selection, to)
 }

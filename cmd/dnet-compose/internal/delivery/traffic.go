@@ -2,26 +2,26 @@ package delivery
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/console"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 )
 
 // The hosts have no logins to each other, so all that one sends to another passes through the machine of the command.
 // Outside the cluster, that machine's connection may be slow or metered.
 
 // noteImageTraffic announces a large image that is about to pass through a machine outside the cluster.
-func (d *transfer) noteImageTraffic(ctx context.Context, receivers []*images.Receiver) {
+func (d *transfer) noteImageTraffic(receivers []*images.Receiver) {
 	if !d.fleet.FromCheckout || d.image.Size < fleet.LargeTransfer {
 		return
 	}
 
-	fewestShared := receivers[0].SharedLayers
-	for _, r := range receivers {
-		fewestShared = min(fewestShared, r.SharedLayers)
-	}
-	size := d.from.ImageStore().EstimateMissing(ctx, d.image, fewestShared)
+	size := d.estimateSize(receivers)
 
 	var reason string
 	if isOverNetwork := d.from.Socket == ""; isOverNetwork && !d.from.FiltersImages() {
@@ -37,4 +37,32 @@ func (d *transfer) noteImageTraffic(ctx context.Context, receivers []*images.Rec
 		d.Notef("image %s: up to %s from %s pass through this machine%s\n",
 			d.action.Name, console.FormatSize(size), d.from.Name, reason)
 	}
+}
+
+// estimateSize returns an upper bound for the size of the layers that any of the receivers lacks.
+func (d *transfer) estimateSize(receivers []*images.Receiver) int64 {
+	fewestShared := slices.Min(lists.Map(receivers, func(r *images.Receiver) int { return r.SharedLayers }))
+
+	return d.sizes().EstimateMissing(fewestShared)
+}
+
+// sendWithProgress sends the image, and shows how far that has come. Each receiver's result is left in its fields Loaded and Err.
+func (d *transfer) sendWithProgress(ctx context.Context, receivers []*images.Receiver) {
+	transfer := images.Transfer{From: d.from.ImageStore(), Image: d.image}
+
+	if !d.options.QuietPull && !d.options.Quiet {
+		var exported atomic.Int64
+		transfer.Progress = exported.Store
+
+		stop := d.ShowProgress(func() string {
+			if exported.Load() == 0 { // "docker save" is silent while it reads the layers that are not sent
+				return fmt.Sprintf("%s is reading image %s", d.from.Name, d.action.Name)
+			}
+			return fmt.Sprintf("%s has exported %s of up to %s of image %s", d.from.Name,
+				console.FormatSize(exported.Load()), console.FormatSize(max(d.estimateSize(receivers), exported.Load())), d.action.Name)
+		})
+		defer stop()
+	}
+
+	transfer.Send(ctx, receivers)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/console"
@@ -24,6 +25,8 @@ type transfer struct {
 	// image is the copy that the host from has.
 	from  *fleet.Host
 	image *images.Image
+	// sizes reads the sizes of its layers, once.
+	sizes func() images.LayerSizes
 }
 
 // imageOrigin says how a host has got an image.
@@ -109,6 +112,8 @@ func (d *transfer) deliverToAll(ctx context.Context) error {
 		return !d.image.Same(h.Images.Find(d.action.Name))
 	})
 
+	d.sizes = sync.OnceValue(func() images.LayerSizes { return d.from.ImageStore().ReadLayerSizes(ctx, d.image) })
+
 	receivers := make([]*images.Receiver, len(hosts))
 	errs := fleet.ForEachHost(hosts, func(i int, h *fleet.Host) (err error) {
 		// The progress displays of parallel pulls would overwrite each other.
@@ -127,7 +132,7 @@ func (d *transfer) deliverToAll(ctx context.Context) error {
 func (d *transfer) deliverWithoutCopy(ctx context.Context, h *fleet.Host, showsProgress bool) (*images.Receiver, error) {
 	match := images.Match{Image: h.Images.FindVersion(d.action.Version.Image)}
 	if match.Image == nil { // the survey has read only the images that the project refers to
-		match = h.ImageStore().Search(ctx, d.image, d.action.Name)
+		match = h.ImageStore().Search(ctx, images.Wanted{Image: d.image, Name: d.action.Name, Sizes: d.sizes}, h.Images.ListKnown())
 	}
 	if match.Image != nil {
 		d.Notef("%s: tag image %s as %s\n", h.Name, images.ShortID(match.Image.ID), d.action.Name)
@@ -146,7 +151,7 @@ func (d *transfer) deliverWithoutCopy(ctx context.Context, h *fleet.Host, showsP
 		d.Notef("%s: cannot pull %s, so it is copied between the hosts\n", h.Name, d.action.Name)
 	}
 
-	return &images.Receiver{Docker: h.ImageStore(), SharedLayers: match.Layers}, nil
+	return &images.Receiver{Docker: h.ImageStore(), SharedLayers: match.Layers, IsClassic: match.IsClassic}, nil
 }
 
 // copyImage sends the image from d.from to all receivers, and tags it on each host that has loaded it.
@@ -160,7 +165,7 @@ func (d *transfer) copyImage(ctx context.Context, receivers []*images.Receiver) 
 		d.Notef("%s: get image %s from %s\n", r.Docker.Name, name, d.from.Name)
 	}
 
-	d.noteImageTraffic(ctx, receivers)
+	d.noteImageTraffic(receivers)
 
 	start := time.Now()
 	d.sendWithProgress(ctx, receivers)
@@ -181,19 +186,6 @@ func (d *transfer) copyImage(ctx context.Context, receivers []*images.Receiver) 
 	})
 
 	return errors.Join(errs...)
-}
-
-// sendWithProgress sends the image, with a progress bar on a terminal. Each receiver's result is left in its fields
-// Loaded and Err.
-func (d *transfer) sendWithProgress(ctx context.Context, receivers []*images.Receiver) {
-	transfer := images.Transfer{From: d.from.ImageStore(), Image: d.image}
-	if d.ShowsProgress() {
-		bar := d.NewProgressBar(d.image.Size)
-		transfer.Progress = bar.Draw
-		defer bar.Erase()
-	}
-
-	transfer.Send(ctx, receivers)
 }
 
 // tagImage points the action's image name at the host's copy of the image. Except on the source host, it first records
@@ -232,7 +224,7 @@ func (d *transfer) tagImage(ctx context.Context, h *fleet.Host, image *images.Im
 	return nil
 }
 
-// ShowsProgress reports whether transfers draw a progress bar.
+// ShowsProgress reports whether pulls draw their progress.
 func (p *Provider) ShowsProgress() bool {
 	return console.IsTerminal(p.Stderr) && !p.options.QuietPull && !p.options.Quiet
 }

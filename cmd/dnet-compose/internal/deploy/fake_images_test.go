@@ -16,6 +16,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
 )
 
@@ -280,6 +281,11 @@ func (a *fakeAgent) ReadBlob(ctx context.Context, projectName, name string) (dat
 		data, err = a.store.ReadBlob(projectName, name)
 		return err
 	})
+
+// ExportImage is not called, since no fake host has a socket or an SSH login.
+func (*fakeAgent) ExportImage(context.Context, agent.ImageQuery, io.Writer) error {
+	return errors.ErrUnsupported
+}
 
 	return data, err
 }

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os/exec"
@@ -17,7 +16,6 @@ import (
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/cmd/internal/sshlogin"
@@ -152,9 +150,7 @@ func (h *Host) logIn(ctx context.Context, logins *Logins, login sshlogin.Target,
 	})
 
 	h.Link.Agent = remote.Client
-	h.Link.exportImage = func(ctx context.Context, id string, selection images.Selection, to io.Writer) error {
-		return remote.ExportImage(ctx, agent.ImageQuery{Socket: socket, ID: id, Selection: selection}, to)
-	}
+	h.Link.exportImage = newImageExporter(remote, socket)
 	h.Link.Docker = dialer(func(ctx context.Context) (net.Conn, error) {
 		return remote.DialDocker(ctx, socket)
 	}).newTransport(h)

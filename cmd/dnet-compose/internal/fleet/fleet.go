@@ -31,9 +31,10 @@ type Fleet struct {
 	// ownDaemon is the dnet daemon of this machine.
 	ownDaemon *client.Client
 	// Listed are the hosts in compose.hosts, and hostsFile is the name that this file has.
-	Listed     []project.Host
-	hostsFile  string
-	withdrawer *withdrawer
+	Listed      []project.Host
+	hostsFile   string
+	projectName string
+	withdrawer  *withdrawer
 
 	// FromCheckout is true if no host counts as the local one. Daemon is then that of the host at DaemonAddress.
 	FromCheckout  bool
@@ -79,11 +80,12 @@ type Config struct {
 // New returns a fleet for the hosts of a project. It has no connections yet.
 func New(p *project.Project, config Config) *Fleet {
 	return &Fleet{
-		Config:     config,
-		ownDaemon:  config.Daemon,
-		Listed:     p.Hosts,
-		hostsFile:  p.FileName(),
-		withdrawer: &withdrawer{Console: config.Console, daemon: config.Daemon},
+		Config:      config,
+		ownDaemon:   config.Daemon,
+		Listed:      p.Hosts,
+		hostsFile:   p.FileName(),
+		projectName: p.Name,
+		withdrawer:  &withdrawer{Console: config.Console, daemon: config.Daemon},
 
 		FromCheckout: p.Checkout != nil,
 
@@ -93,7 +95,7 @@ func New(p *project.Project, config Config) *Fleet {
 }
 
 func (f *Fleet) newHost(name string) *Host {
-	h := &Host{Facts: survey.Facts{Name: name}, Index: len(f.opened), dnetCommand: f.DnetCommand}
+	h := &Host{Facts: survey.Facts{Name: name}, Index: len(f.opened), projectName: f.projectName, localAgent: f.Local, dnetCommand: f.DnetCommand}
 	h.Gate = &gate{host: h, withdraw: f.withdrawer.withdraw}
 	h.Gate.hooks.enabled = !f.RunsUsersExecs
 	f.opened = append(f.opened, h)

@@ -2,9 +2,9 @@ package fleet
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -15,7 +15,8 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -27,8 +28,8 @@ type link struct {
 	// Agent and Daemon are nil on a host without a shell, and on one whose dnet is too old.
 	Agent  agent.Host
 	Daemon *client.Client
-	// exportImage is the value for images.Docker.Export. It is nil unless the agent is reached over SSH.
-	exportImage func(ctx context.Context, id string, selection images.Selection, to io.Writer) error
+	// exportImage is the value for images.Docker.Export if the agent is reached over SSH.
+	exportImage imageExporter
 	// surveyWithoutAgent is the fallback for agent and daemon on a host that has a shell, but whose dnet is too old
 	// to have an agent.
 	surveyWithoutAgent func(ctx context.Context, paths []string) error
@@ -43,7 +44,10 @@ type Host struct {
 	// Gate is in front of link.docker, for Compose and for this program.
 	Gate *gate
 	// Socket is the path of Docker's Unix socket if that is on the local machine, and empty otherwise.
-	Socket string
+	Socket      string
+	projectName string
+	// localAgent is the agent of the machine on which this program runs.
+	localAgent agent.Host
 	// dnetCommand is fleet.DnetCommand.
 	dnetCommand func(command string, operands ...string) string
 
@@ -117,13 +121,34 @@ func (h *Host) Refresh(ctx context.Context) error {
 	return fanout.Run(func() error { return h.RefreshContainers(ctx) }, func() error { return h.RefreshNetworks(ctx) })
 }
 
-// RefreshContainers reads h.Containers. After an error, the earlier list stays.
+// RefreshContainers reads the containers of all projects into h.Containers. After an error, the earlier list stays.
 func (h *Host) RefreshContainers(ctx context.Context) error {
 	containers, err := Get[[]survey.Container](ctx, h, "/containers/json?all=1")
 	if err == nil {
 		h.Containers = containers
 	}
 	return err
+}
+
+// RefreshProject reads the project's containers into h.Containers, and keeps those of other projects as they were last read. Docker
+// takes some milliseconds for each container that it lists. After an error, the earlier list stays.
+func (h *Host) RefreshProject(ctx context.Context) error {
+	own, err := Get[[]survey.Container](ctx, h, ProjectContainersPath(h.projectName))
+	if err != nil {
+		return err
+	}
+
+	others := lists.Filter(h.Containers, func(c survey.Container) bool { return c.Labels[project.LabelProject] != h.projectName })
+	h.Containers = slices.Concat(own, others)
+
+	return nil
+}
+
+// ProjectContainersPath returns the path in Docker's API that lists a project's containers, including the stopped ones.
+func ProjectContainersPath(projectName string) string {
+	filters, _ := json.Marshal(map[string][]string{"label": {project.LabelProject + "=" + projectName}}) // it has only strings
+
+	return "/containers/json?all=1&filters=" + url.QueryEscape(string(filters))
 }
 
 // RefreshNetworks reads h.Networks.

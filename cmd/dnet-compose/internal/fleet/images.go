@@ -2,19 +2,36 @@ package fleet
 
 import (
 	"context"
+	"io"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 )
 
+// imageExporter is the type of images.Docker.Export.
+type imageExporter func(ctx context.Context, id string, selection images.Selection, to io.Writer) error
+
+// newImageExporter returns a function that has an agent export an image from the Docker at a socket of its machine.
+func newImageExporter(exporter agent.Host, socket string) imageExporter {
+	return func(ctx context.Context, id string, selection images.Selection, to io.Writer) error {
+		return exporter.ExportImage(ctx, agent.ImageQuery{Socket: socket, ID: id, Selection: selection}, to)
+	}
+}
+
 // ImageStore returns the client for the images of the host's Docker.
 func (h *Host) ImageStore() images.Docker {
+	export := h.Link.exportImage
+	if h.Socket != "" {
+		export = newImageExporter(h.localAgent, h.Socket)
+	}
+
 	return images.Docker{
 		Name:        h.Name,
 		Local:       h.IsLocal,
 		Request:     h.Request,
 		MaxRequests: h.RequestLimit(),
-		Export:      h.Link.exportImage,
+		Export:      export,
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -35,6 +36,9 @@ type Docker struct {
 	MaxRequests int
 	// Export, if set, runs WriteSelection on the host. It returns errors.ErrUnsupported if the host cannot do that.
 	Export func(ctx context.Context, id string, selection Selection, to io.Writer) error
+	// Dial, if set, connects to Docker's socket. It says that this program runs on the host, where WriteSelection can read
+	// single layers.
+	Dial func(context.Context) (net.Conn, error)
 }
 
 // summary is an entry of Docker's list of images.
@@ -94,8 +98,18 @@ func (d Docker) InspectAll(ctx context.Context, names []string) ([]*Image, error
 	return found, group.Wait()
 }
 
-func (d Docker) listImages(ctx context.Context) ([]summary, error) {
-	text, err := d.call(ctx, http.MethodGet, "/images/json")
+// allRepositories makes listImages list all images. containerd's store takes some milliseconds for each.
+const allRepositories = ""
+
+// listImages returns the images that have a tag in a repository. It may omit their other tags.
+func (d Docker) listImages(ctx context.Context, repository string) ([]summary, error) {
+	path := "/images/json"
+	if repository != allRepositories {
+		filters, _ := json.Marshal(map[string][]string{"reference": {repository}}) // it has only strings
+		path += "?filters=" + url.QueryEscape(string(filters))
+	}
+
+	text, err := d.call(ctx, http.MethodGet, path)
 	if err != nil {
 		return nil, err
 	}

@@ -24,26 +24,40 @@ func (s Selection) includes(file string) bool {
 	return !slices.Contains(s.Skip, file) && (s.Only == "" || s.Only == file)
 }
 
+func (s Selection) isAll() bool { return len(s.Skip) == 0 && s.Only == "" }
+
 // WriteSelection writes an archive with the selected files of an image, compressed with zstd. It runs on the image's
-// own host, so that only those files cross the network.
+// own host, so that only those files cross the network. If it can, it does not even read the others.
 func (d Docker) WriteSelection(ctx context.Context, id string, selection Selection, to io.Writer) error {
+	encoder, err := newEncoder(to)
+	if err != nil {
+		return err
+	}
+	packed := tar.NewWriter(encoder)
+
+	err = d.writeStored(ctx, id, selection, packed)
+	if errors.Is(err, errNotStored) {
+		err = d.writeSaved(ctx, id, selection, packed)
+	}
+	if err != nil {
+		return err
+	}
+
+	return errors.Join(packed.Close(), encoder.Close())
+}
+
+// writeSaved writes the selected files of an image's archive from the output of "docker save".
+func (d Docker) writeSaved(ctx context.Context, id string, selection Selection, packed *tar.Writer) error {
 	whole, err := d.saveWholeArchive(ctx, id)
 	if err != nil {
 		return err
 	}
 	defer whole.Close() //nolint:errcheck // read only
 
-	encoder, err := newEncoder(to)
-	if err != nil {
-		return err
-	}
-	archive := newArchiveReader(whole)
-	packed := tar.NewWriter(encoder)
-
-	for {
+	for archive := newArchiveReader(whole); ; {
 		header, err := archive.Next()
 		if errors.Is(err, io.EOF) {
-			return errors.Join(packed.Close(), encoder.Close())
+			return nil
 		}
 		if err == nil && selection.includes(header.Name) {
 			err = copyFile(packed, header, archive)
@@ -56,7 +70,8 @@ func (d Docker) WriteSelection(ctx context.Context, id string, selection Selecti
 
 // saveArchive returns an image's archive with at least the selected files. A host that cannot filter it sends all.
 func (d Docker) saveArchive(ctx context.Context, id string, selection Selection) (io.ReadCloser, error) {
-	if d.Export != nil {
+	gainsNothing := d.Local && selection.isAll()
+	if d.Export != nil && !gainsNothing {
 		archive, err := d.openExport(ctx, id, selection)
 		if !errors.Is(err, errors.ErrUnsupported) {
 			return archive, err
@@ -112,18 +127,35 @@ func (d Docker) openExport(ctx context.Context, id string, selection Selection) 
 	return export{Decoder: decoder, stop: stop}, nil
 }
 
-// EstimateMissing returns an upper bound for the uncompressed size of an image without its lowest sharedLayers layers.
-func (d Docker) EstimateMissing(ctx context.Context, image *Image, sharedLayers int) int64 {
-	var history []struct{ Size int64 }
+// LayerSizes estimates the sizes of an image's layers.
+type LayerSizes struct {
+	image *Image
+	// steps has the sizes in the image's history, the newest first. It is nil if that is unknown.
+	steps []struct{ Size int64 }
+}
+
+// ReadLayerSizes reads the history of an image.
+func (d Docker) ReadLayerSizes(ctx context.Context, image *Image) LayerSizes {
+	sizes := LayerSizes{image: image}
+
 	text, err := d.call(ctx, http.MethodGet, imagePath(image.ID)+"/history")
-	if err != nil || json.Unmarshal(text, &history) != nil {
-		return image.Size
+	if err != nil || json.Unmarshal(text, &sizes.steps) != nil {
+		sizes.steps = nil
 	}
 
-	// The newest step comes first. A step of size 0 may have no layer, so it does not count as one.
+	return sizes
+}
+
+// EstimateMissing returns an upper bound for the uncompressed size of the image without its lowest sharedLayers layers.
+func (s LayerSizes) EstimateMissing(sharedLayers int) int64 {
+	if s.steps == nil {
+		return s.image.Size
+	}
+
+	// A step of size 0 may have no layer, so it does not count as one.
 	var size int64
-	missing := len(image.RootFS.Layers) - sharedLayers
-	for _, step := range history {
+	missing := len(s.image.RootFS.Layers) - sharedLayers
+	for _, step := range s.steps {
 		if missing > 0 && step.Size > 0 {
 			size += step.Size
 			missing--

@@ -93,7 +93,7 @@ func TestEstimateMissing(t *testing.T) {
 	}
 
 	for shared, want := range []int64{321, 21, 1, 0} {
-		if got := (Docker{Request: history}).EstimateMissing(t.Context(), imageWithLayers("a", "b", "c"), shared); got != want {
+		if got := (Docker{Request: history}).ReadLayerSizes(t.Context(), imageWithLayers("a", "b", "c")).EstimateMissing(shared); got != want {
 			t.Errorf("with %d shared layers: got %d, want %d", shared, got, want)
 		}
 	}

@@ -18,6 +18,7 @@ type Image struct {
 	RootFS                    struct{ Layers []string }
 	Config                    Config
 	Metadata                  struct{ LastTagTime time.Time }
+	GraphDriver               struct{ Name string }
 	// Descriptor and Manifests are set only by containerd's image store.
 	Descriptor *Descriptor
 	Manifests  []Manifest
@@ -26,8 +27,15 @@ type Image struct {
 	Identity struct{ Build, Pull []struct{} }
 }
 
-// Descriptor identifies an index or a manifest.
-type Descriptor struct{ Digest string }
+// Descriptor identifies a blob, such as an index, a manifest or a layer.
+type Descriptor struct {
+	MediaType string `json:"mediaType"`
+	Digest    string `json:"digest"`
+	Size      int64  `json:"size"`
+}
+
+// kindImage is the kind of a manifest that is no attestation.
+const kindImage = "image"
 
 // Manifest is the part of an image for one platform, or an attestation.
 type Manifest struct {
@@ -111,6 +119,6 @@ func (i *Image) isComplete() bool {
 	}
 
 	return slices.ContainsFunc(i.Manifests, func(m Manifest) bool {
-		return m.Kind == "image" && m.Available
+		return m.Kind == kindImage && m.Available
 	})
 }

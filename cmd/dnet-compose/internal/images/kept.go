@@ -1,6 +1,7 @@
 package images
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -10,13 +11,16 @@ import (
 // RemoveTags removes the tags of a repository, except for those in keep. Unless withImages is set, it removes no image:
 // the tag may be all that is left of an image that the user has built, or that another project needs.
 func (d Docker) RemoveTags(ctx context.Context, repository string, keep []string, withImages bool) error {
-	list, err := d.listImages(ctx)
+	inRepository := func(tag string) bool { return strings.HasPrefix(tag, repository+":") }
+	tagStays := func(tag string) bool { return !inRepository(tag) || slices.Contains(keep, tag) }
+
+	list, err := d.listImages(ctx, repository)
+	if err == nil {
+		err = d.completeTags(ctx, list, tagStays)
+	}
 	if err != nil {
 		return err
 	}
-
-	inRepository := func(tag string) bool { return strings.HasPrefix(tag, repository+":") }
-	tagStays := func(tag string) bool { return !inRepository(tag) || slices.Contains(keep, tag) }
 	survivorID := findSurvivingImage(list, inRepository, tagStays)
 
 	for _, image := range list {
@@ -41,6 +45,25 @@ func (d Docker) RemoveTags(ctx context.Context, repository string, keep []string
 	return ctx.Err() // the deletions ignore their errors, even a cancellation
 }
 
+// completeTags gives all their tags to the listed images that are about to lose one. An image that is gone gets none.
+func (d Docker) completeTags(ctx context.Context, list []summary, tagStays func(tag string) bool) error {
+	var losers []*summary
+	var ids []string
+	for i, entry := range list {
+		if slices.ContainsFunc(entry.RepoTags, func(tag string) bool { return !tagStays(tag) }) {
+			losers = append(losers, &list[i])
+			ids = append(ids, entry.ID)
+		}
+	}
+
+	found, err := d.InspectAll(ctx, ids)
+	for i, image := range found {
+		losers[i].RepoTags = cmp.Or(image, &Image{}).RepoTags
+	}
+
+	return err
+}
+
 // findSurvivingImage returns the ID of an image that keeps at least one tag, or "". RemoveTags moves a tag to that
 // image to delete the tag without deleting any image. Tagging resets an image's LastTagTime, so the result is the
 // newest of the images in the repository, which dnet has tagged anyway.
@@ -58,7 +81,7 @@ func findSurvivingImage(list []summary, inRepository, tagStays func(tag string) 
 
 // FindByFingerprint returns the host's complete images that have one of some fingerprints, whatever their tags.
 func (d Docker) FindByFingerprint(ctx context.Context, wanted []Fingerprint) ([]*Image, error) {
-	list, err := d.listImages(ctx)
+	list, err := d.listImages(ctx, allRepositories)
 	if err != nil {
 		return nil, err
 	}

@@ -6,14 +6,14 @@ import (
 	"encoding/json"
 	"io"
 	"slices"
-	"strings"
 )
 
-// maxSearched bounds the images that Search inspects on a host.
-const maxSearched = 200
-
-// manifestFile is the file in an image's archive that lists the files of its layers.
-const manifestFile = "manifest.json"
+const (
+	// maxSearched bounds the images that Search inspects on a host.
+	maxSearched = 200
+	// cheapToSend is the size, in bytes, up to which sending layers costs less than searching a host's images for them.
+	cheapToSend = 32 << 20
+)
 
 // Match says how much of an image a host has.
 type Match struct {
@@ -21,19 +21,55 @@ type Match struct {
 	Image *Image
 	// Layers counts the image's lowest layers that the host has. A layer counts only on top of the same parents.
 	Layers int
+	// IsClassic is true if the host is known to have Docker's classic store.
+	IsClassic bool
 }
 
-// Search looks for an image, and for its layers, among the host's images. name is the tag that it is meant for.
-// Search ignores errors, whose only effect is that more is sent.
-func (d Docker) Search(ctx context.Context, want *Image, name string) Match {
-	list, _ := d.listImages(ctx)
-	repository := Repository(name)
+// Wanted is an image that hosts are searched for.
+type Wanted struct {
+	Image *Image
+	// Name is the tag that it is meant for.
+	Name string
+	// Sizes is called only for a host that has some of its layers.
+	Sizes func() LayerSizes
+}
 
-	// Only maxSearched images are inspected, so those with the same repository or build time go first.
+// Search looks for an image, and for its layers, among the host's images. It begins with the known ones, which usually include the
+// previous release, and lists all others only if much is missing then. It ignores errors, whose only effect is that more is sent.
+func (d Docker) Search(ctx context.Context, want Wanted, known []*Image) Match {
+	match := findBestMatch(want.Image, slices.Concat(known, d.inspectLikelyCopies(ctx, want)))
+	if match.Image != nil || (match.Layers > 0 && want.Sizes().EstimateMissing(match.Layers) <= cheapToSend) {
+		return match
+	}
+
+	return findBestMatch(want.Image, slices.Concat(known, d.inspectCandidates(ctx, want)))
+}
+
+// inspectLikelyCopies returns the host's image with the wanted ID. Since the two stores give an image different IDs, it also
+// returns those with the wanted repository and build time.
+func (d Docker) inspectLikelyCopies(ctx context.Context, want Wanted) []*Image {
+	list, _ := d.listImages(ctx, Repository(want.Name))
+
+	ids := []string{want.Image.ID}
+	for _, entry := range list {
+		if entry.Created == want.Image.CreatedAt().Unix() && len(ids) < maxSearched {
+			ids = append(ids, entry.ID)
+		}
+	}
+	found, _ := d.InspectAll(ctx, ids)
+
+	return found
+}
+
+// inspectCandidates returns at most maxSearched images of the host. Those with the wanted repository or build time go first.
+func (d Docker) inspectCandidates(ctx context.Context, want Wanted) []*Image {
+	list, _ := d.listImages(ctx, allRepositories)
+	repository := Repository(want.Name)
+
 	var likely, others []string
 	for _, entry := range list {
 		isRelated := slices.ContainsFunc(entry.RepoTags, func(tag string) bool { return Repository(tag) == repository })
-		if isRelated || entry.Created == want.CreatedAt().Unix() {
+		if isRelated || entry.Created == want.Image.CreatedAt().Unix() {
 			likely = append(likely, entry.ID)
 		} else {
 			others = append(others, entry.ID)
@@ -43,12 +79,16 @@ func (d Docker) Search(ctx context.Context, want *Image, name string) Match {
 	ids := slices.Concat(likely, others)
 	found, _ := d.InspectAll(ctx, ids[:min(len(ids), maxSearched)])
 
-	var match Match
-	for _, image := range found {
+	return found
+}
+
+func findBestMatch(want *Image, candidates []*Image) (match Match) {
+	for _, image := range candidates {
 		if image == nil || !image.isComplete() { // it could not be inspected, or the host lacks some of its layers
 			continue
 		}
 
+		match.IsClassic = image.isInClassicStore()
 		match.Layers = max(match.Layers, countSharedLayers(want.RootFS.Layers, image.RootFS.Layers))
 		if image.Same(want) {
 			match.Image = image
@@ -73,13 +113,13 @@ func (d Docker) findLayerFiles(ctx context.Context, image *Image) []string {
 	if image.Descriptor == nil { // Docker's classic store puts the layer sha256:X into blobs/sha256/X
 		var files []string
 		for _, layer := range image.RootFS.Layers {
-			files = append(files, "blobs/"+strings.Replace(layer, ":", "/", 1))
+			files = append(files, blobName(layer))
 		}
 
 		return files
 	}
 
-	// containerd names a layer by the digest of its compressed form, which only the end of the archive tells.
+	// containerd names a layer by the digest of its compressed form, which Docker's API does not tell.
 	archive, err := d.saveArchive(ctx, image.ID, Selection{Only: manifestFile})
 	if err != nil {
 		return nil
@@ -106,7 +146,7 @@ func readLayerFiles(archive *tar.Reader) []string {
 			continue
 		}
 
-		var manifests []struct{ Layers []string }
+		var manifests []archiveEntry
 		err = json.NewDecoder(io.LimitReader(archive, maxAnswer)).Decode(&manifests)
 		if err != nil || len(manifests) != 1 {
 			return nil
@@ -116,12 +156,16 @@ func readLayerFiles(archive *tar.Reader) []string {
 	}
 }
 
-// unneededFiles returns the set of files that need not be sent to a host that already has the first sharedLayers
-// layers. layerFiles has the file of each layer, the lowest first.
-func unneededFiles(layerFiles []string, sharedLayers int) map[string]bool {
+// listUnneededFiles returns the set of files that need not be sent to the receiver. layerFiles has the file of each layer, the
+// lowest first. Without it, all files are needed.
+func (r *Receiver) listUnneededFiles(layerFiles []string) map[string]bool {
 	unneeded := map[string]bool{}
 	for i, file := range layerFiles {
-		unneeded[file] = i < sharedLayers // a layer may occur again higher up, and its last use decides
+		unneeded[file] = i < r.SharedLayers // a layer may occur again higher up, and its last use decides
+	}
+	if r.IsClassic && len(layerFiles) > 0 {
+		unneeded[indexFile] = true
+		unneeded[layoutFile] = true
 	}
 
 	return unneeded

@@ -27,6 +27,8 @@ type Receiver struct {
 	Docker Docker
 	// SharedLayers counts the image's lowest layers that the host has already.
 	SharedLayers int
+	// IsClassic is Match.IsClassic.
+	IsClassic bool
 
 	// Send sets either Loaded, which is the host's verified copy, or Err.
 	Loaded *Image
@@ -41,7 +43,7 @@ type Receiver struct {
 // so a receiver gets the whole image if that fails in any way.
 func (t Transfer) Send(ctx context.Context, receivers []*Receiver) {
 	// Finding the layers' files can take a second export. That pays only if it keeps layers off the network.
-	benefitsFromSkipping := func(r *Receiver) bool { return r.SharedLayers > 0 && !r.Docker.Local }
+	benefitsFromSkipping := func(r *Receiver) bool { return r.SharedLayers > 0 && (!r.Docker.Local || t.From.Export != nil) }
 
 	var layerFiles []string
 	if slices.ContainsFunc(receivers, benefitsFromSkipping) {
@@ -70,7 +72,7 @@ func (t Transfer) sendOnce(ctx context.Context, receivers []*Receiver, layerFile
 	out := &fanOut{}
 	for _, r := range receivers {
 		reader, writer := io.Pipe()
-		out.streams = append(out.streams, &stream{pipe: writer, unneeded: unneededFiles(layerFiles, r.SharedLayers)})
+		out.streams = append(out.streams, &stream{pipe: writer, unneeded: r.listUnneededFiles(layerFiles)})
 
 		loads.Go(func() {
 			defer reader.Close() //nolint:errcheck // it cannot fail

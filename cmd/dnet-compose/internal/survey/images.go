@@ -38,6 +38,11 @@ func (f *ImageFacts) Set(name string, image *images.Image) {
 	}
 }
 
+// ListKnown returns the images that have been read.
+func (f *ImageFacts) ListKnown() []*images.Image {
+	return lists.Map(lists.SortedKeys(f.inspected), f.Find)
+}
+
 // FindVersion returns the image with a fingerprint, or nil.
 func (f *ImageFacts) FindVersion(fingerprint images.Fingerprint) *images.Image {
 	for _, name := range lists.SortedKeys(f.inspected) {
