@@ -53,6 +53,8 @@ func (r *rollback) findChangedMounts(
 		Project:   r.project.Name,
 		Directory: r.project.Directory(),
 		Data:      r.project.UnversionedPaths(),
+
+		OnlyChecksums: hostAgent != r.fleet.Local, // the paths of a checkout are not those in the query
 	}
 	for _, m := range version.Mounts {
 		query.Copied = append(query.Copied, m.Root)

@@ -25,6 +25,7 @@ func (p *Planner) PlanFiles(services []string) plan.Plan {
 		}
 	}
 
+	var receivers []*survey.Facts
 	for _, h := range p.ListedHosts() {
 		if h.IsLocal { // it has the originals
 			continue
@@ -43,9 +44,14 @@ func (p *Planner) PlanFiles(services []string) plan.Plan {
 		case h.Files != nil && p.Files != nil:
 			p.planStageFiles(h, roots)
 			p.warnOfDifferences(h, services)
-			if p.project.Checkout != nil {
-				p.planReaderChecks(h, services)
-			}
+			receivers = append(receivers, h)
+		}
+	}
+
+	// The uploads are consecutive, so that they run at once.
+	for _, h := range receivers {
+		if p.project.Checkout != nil {
+			p.planReaderChecks(h, p.project.ServicesOn(h.Name, services))
 		}
 	}
 

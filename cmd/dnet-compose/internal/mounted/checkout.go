@@ -47,7 +47,7 @@ func (c CheckoutID) isSameDirectory(other CheckoutID) bool {
 type Mark struct {
 	CheckoutID
 	Version string `json:"version"`
-	// Identity is set for a directory, and changes if the directory is recreated in the checkout.
+	// Identity is set for the directory of a mount, and changes if the directory is recreated in the checkout.
 	Identity string `json:"identity,omitempty"`
 	// Original is true if the file is the checkout's own, and no copy.
 	Original bool `json:"original,omitempty"`
@@ -70,7 +70,17 @@ func checkoutIdentity(directory string) string {
 
 // markOf returns a mark which says that the report's checkout has the present version of the named file.
 func (r *Report) markOf(tree Tree, name string) Mark {
-	return Mark{CheckoutID: r.Checkout, Version: tree.Entries[name].version(), Identity: tree.Identities[name]}
+	mark := Mark{CheckoutID: r.Checkout, Version: tree.Entries[name].version()}
+	if r.isMountSource(tree, name) {
+		mark.Identity = tree.Identities[name]
+	}
+
+	return mark
+}
+
+// isMountSource reports whether an entry of one of the report's trees is the source of a mount.
+func (r *Report) isMountSource(tree Tree, name string) bool {
+	return name == "." || slices.Contains(r.Mounts, filepath.Join(tree.Real, name))
 }
 
 // withMark adds a mark, in place of the same checkout's earlier one for that version. Only the newest maxMarks stay.

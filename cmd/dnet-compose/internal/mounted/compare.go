@@ -219,8 +219,7 @@ func (c *comparison) isWritable(name string) bool {
 // the project. An empty directory counts as missing unless it is the very one that had the files: Docker creates one
 // for a missing source, and a disk that is not mounted leaves one.
 func (c *comparison) isMissingMount(name string) bool {
-	isMountSource := name == "." || slices.Contains(c.project.Mounts, filepath.Join(c.projectTree.Real, name))
-	if !isMountSource {
+	if !c.project.isMountSource(c.projectTree, name) {
 		return false
 	}
 

@@ -74,6 +74,22 @@ func (t Tree) HasOnlyCopies() bool {
 	return !t.TooLarge && !t.hasEntryBelow(".", func(e Entry) bool { return !e.Unchanged })
 }
 
+// sample returns a tree with at most two entries, for which HasOnlyCopies and HasCopies have the same results.
+func (t Tree) sample() Tree {
+	short := Tree{Real: t.Real, TooLarge: t.TooLarge, Entries: map[string]Entry{}}
+
+	for _, matches := range []func(Entry) bool{Entry.isCopy, func(e Entry) bool { return !e.Unchanged }} {
+		for name, entry := range t.Entries {
+			if matches(entry) {
+				short.Entries[name] = entry
+				break
+			}
+		}
+	}
+
+	return short
+}
+
 // hasUnlistedFile reports whether anything at or below a path lacks an entry in the list, apart from the skipped paths.
 func (l *checksumList) hasUnlistedFile(root string, skipped []string) (isFound bool) {
 	_ = filepath.WalkDir(root, func(path string, d fs.DirEntry, _ error) error { // the scan reports what cannot be read

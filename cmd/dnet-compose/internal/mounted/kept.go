@@ -60,15 +60,16 @@ func (s *Store) keepDiscarded(b Batch, changes []Change) error {
 		}
 
 		directory := filepath.Join(s.projectState(b.Project), subdir, commandDirectoryName(began))
-		if err := copyEntries(directory, b.Directory, entries); err != nil {
+		if err := copyEntries(directory, b.Directory, entries, nil); err != nil {
 			return fmt.Errorf("keep the old files in %q: %w", directory, err)
 		}
 	}
 	return nil
 }
 
-// copyEntries durably copies files, by their relative names, into a private directory.
-func copyEntries(to, from string, entries map[string]Entry) error {
+// copyEntries durably copies files, by their relative names, into a private directory. equal has the paths of durable copies, by
+// the same names, to which it makes hard links instead if it can.
+func copyEntries(to, from string, entries map[string]Entry, equal map[string]string) error {
 	if err := durable.MkdirAll(to, 0o700); err != nil {
 		return err
 	}
@@ -82,12 +83,15 @@ func copyEntries(to, from string, entries map[string]Entry) error {
 	names := sortedNames(Tree{Entries: entries})[1:] // without "."
 	var toSync []string
 	for _, name := range names {
+		toSync = append(toSync, ancestorsOf(name)...)
+		if equal[name] != "" && os.Link(equal[name], filepath.Join(to, name)) == nil { // not all file systems have hard links
+			continue
+		}
+
 		entry := login.withPermittedOwner(entries[name])
 		if err := target.copyEntry(name, filepath.Join(from, name), entry); err != nil {
 			return err
 		}
-
-		toSync = append(toSync, ancestorsOf(name)...)
 		if entries[name].Kind == File { // opening a link to sync it would follow the link
 			toSync = append(toSync, name)
 		}

@@ -27,6 +27,8 @@ type pair struct {
 	// writable are paths in the host's directory, and mounts in the project's. mounted is for Batch.Mounted.
 	writable, mounts, mounted []string
 	began                     time.Time
+	// summary is the host's last report with a summary.
+	summary *Report
 }
 
 func newPair(t *testing.T) *pair {
@@ -58,7 +60,7 @@ func (p *pair) sh(directory, script string) string {
 	return strings.Join(strings.Fields(string(out)), " ")
 }
 
-func (p *pair) scan(directory, root string, writable []string) *Report {
+func (p *pair) newQuery(directory, root string, writable []string) Query {
 	q := Query{Project: "app", HostID: p.hostID, Directory: directory, Copied: []string{filepath.Join(directory, root)}}
 	for _, name := range p.mounts {
 		q.Mounts = append(q.Mounts, filepath.Join(directory, name))
@@ -66,6 +68,11 @@ func (p *pair) scan(directory, root string, writable []string) *Report {
 	for _, name := range writable {
 		q.Writable = append(q.Writable, filepath.Join(directory, name))
 	}
+	return q
+}
+
+func (p *pair) scan(directory, root string, writable []string) *Report {
+	q := p.newQuery(directory, root, writable)
 	report, err := p.store.Scan(q)
 	p.check(err)
 	report.Trees[root] = report.Trees[q.Copied[0]]
@@ -78,6 +85,7 @@ func (p *pair) compare(root string) (Batch, Difference) {
 	d := Difference{Kept: Differing(project, host, root)}
 	if Copies(project, host, root) {
 		d = Compare(project, host, root)
+		p.summary = p.checkSummary(project, root, d)
 	}
 	return p.newBatch(d), d
 }
@@ -108,6 +116,9 @@ func (p *pair) copy(root, kept string) (replaced time.Time) {
 	b, d := p.compare(root)
 	if got := strings.ReplaceAll(strings.Join(d.Kept, " "), p.host+"/", ""); got != kept {
 		p.t.Errorf("keeps %q, want %q", got, kept)
+	}
+	if p.summary != nil {
+		b = b.Pack(p.summary)
 	}
 	p.stage(b)
 	replaced, err := p.install(root)

@@ -39,14 +39,45 @@ func (s *Store) Pin(project, version, root string, skipped []string) (string, er
 
 	tree := scanTree(Resolve(root), s.skippedPaths(skipped), MaxFiles, MaxBytes)
 	maps.Copy(tree.Entries, findHoles(root, skipped)) // adds the empty mount points
-	if err := copyTree(path, tree); err != nil {
+	if err := copyTree(path, tree, s.findEarlierCopy(project, root)); err != nil {
 		return "", fmt.Errorf("keep a copy of %q: %w", root, err)
 	}
 	return path, nil
 }
 
-// copyTree creates a complete copy of a tree at a path, or nothing. The owner may write to all of its directories.
-func copyTree(path string, tree Tree) error {
+// findEarlierCopy returns the newest copy that any version has of a mount, or "".
+func (s *Store) findEarlierCopy(project, root string) string {
+	for _, directory := range listNewestFirst(filepath.Join(s.projectState(project), pinnedSubdir)) {
+		if path := filepath.Join(directory, shortSum(root)); describe(path).Kind == Directory {
+			return path
+		}
+	}
+
+	return ""
+}
+
+// findEqualFiles returns the path of each file of a tree that an earlier copy has too, by its name below base. Containers mount such
+// copies read-only, so two of them can share a file.
+func findEqualFiles(tree Tree, earlier, base string) map[string]string {
+	equal := map[string]string{}
+	if earlier == "" {
+		return equal
+	}
+
+	login := describeLogin()
+	for name, kept := range scanTree(earlier, nil, MaxFiles, MaxBytes).Entries {
+		wanted := login.withPermittedOwner(tree.Entries[name])
+		if kept.Kind == File && !kept.Unreadable && kept.fingerprint() == wanted.fingerprint() && kept.Modified.Equal(wanted.Modified) {
+			equal[filepath.Join(base, name)] = filepath.Join(earlier, name)
+		}
+	}
+
+	return equal
+}
+
+// copyTree creates a complete copy of a tree at a path, or nothing. The owner may write to all of its directories. The files that an
+// earlier copy has too become hard links.
+func copyTree(path string, tree Tree, earlier string) error {
 	if tree.TooLarge {
 		return fmt.Errorf("it has more than %d files or %d GiB", MaxFiles, MaxBytes>>30)
 	}
@@ -70,7 +101,7 @@ func copyTree(path string, tree Tree) error {
 	}
 	defer os.RemoveAll(partial) //nolint:errcheck // it goes with its version at the latest
 
-	if err := copyEntries(partial, filepath.Dir(tree.Real), entries); err != nil {
+	if err := copyEntries(partial, filepath.Dir(tree.Real), entries, findEqualFiles(tree, earlier, base)); err != nil {
 		return err
 	}
 	return durable.Rename(filepath.Join(partial, base), path)

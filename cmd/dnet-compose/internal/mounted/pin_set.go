@@ -96,8 +96,9 @@ func findHoles(root string, skipped []string) map[string]Entry {
 // Checksum identifies the names and contents in the tree of a root, without some paths. It leaves out owners and most of
 // the mode, which differ between checkouts. It returns "" if the tree is missing, or could not be read in full.
 func (t Tree) Checksum(root string, skipped []string) string {
-	const executable = 0o100
-
+	if t.Sum != "" {
+		return t.Sum
+	}
 	if t.TooLarge || !t.Entries["."].isFileOrDirectory() {
 		return ""
 	}
@@ -112,7 +113,7 @@ func (t Tree) Checksum(root string, skipped []string) string {
 		if entry.Unreadable {
 			return ""
 		}
-		sum.Write(fmt.Appendf(nil, "%q %s %q %d\n", name, entry.Kind, entry.Sum, entry.Mode&executable))
+		sum.Write(fmt.Appendf(nil, "%q %s %q %d\n", name, entry.Kind, entry.Sum, entry.Mode&executableBit))
 	}
 
 	return hex.EncodeToString(sum.Sum(nil))

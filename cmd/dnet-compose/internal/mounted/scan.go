@@ -105,6 +105,11 @@ type Tree struct {
 	// Marks and Identities have the same keys as Entries. The latter has each directory's value for Mark.Identity.
 	Marks      map[string][]Mark
 	Identities map[string]string
+
+	// Summary, if set, stands for the entries that the host has left out. Report.Expand restores them.
+	Summary *Summary
+	// Sum is set instead of Entries, in the answer to Query.OnlyChecksums.
+	Sum string
 }
 
 // HasCopies reports whether a deployment has put files into a tree, or found them equal to its own.
@@ -132,9 +137,14 @@ type Query struct {
 	Mounts []string
 	// Data lists the project's writable mounts, which are left out of a tree that contains them.
 	Data []string
-	// StopsAtData describes only the top of a copied mount that has any file which no deployment has put there. That spares the
-	// checksums of a database.
+	// StopsAtData asks only for the entries that decide Tree.HasOnlyCopies and Tree.HasCopies. It reads only the top of a copied
+	// mount that has any file which no deployment has put there, which spares the checksums of a database.
 	StopsAtData bool
+	// OnlyChecksums asks only for each tree's Checksum, without the paths in Data.
+	OnlyChecksums bool
+	// Known has the checksums of the trees that the asking machine has, by their sources. A release before 0.10.0 ignores it, and
+	// the two fields above.
+	Known map[string]Checksums
 	// Writable lists all paths that must not be written.
 	Writable []string
 }
@@ -257,8 +267,27 @@ func (s *Store) Scan(q Query) (Report, error) {
 		}
 	}
 
+	for root, tree := range report.Trees {
+		report.Trees[root] = s.shorten(tree, root, q)
+	}
+
 	report.Parents = describeExisting(parents)
 	return report, nil
+}
+
+// shorten returns the part of the tree of a root that a query needs.
+func (s *Store) shorten(tree Tree, root string, q Query) Tree {
+	switch {
+	case q.StopsAtData:
+		return tree.sample()
+	case q.OnlyChecksums:
+		return Tree{Real: tree.Real, Sum: tree.Checksum(root, q.Data)}
+	case len(q.Known[root]) > 0:
+		s.rememberSummarized(tree)
+		return tree.summarize(q.Known[root])
+	default:
+		return tree
+	}
 }
 
 // describeExisting returns the entry of each path that exists.

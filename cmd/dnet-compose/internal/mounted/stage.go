@@ -23,6 +23,8 @@ type Batch struct {
 	// Directory is Report.Directory.
 	Directory               string
 	Above, Parents, Changes []Change
+	// Records stands for further Record changes, by the real paths of their trees. Pack sets it.
+	Records map[string][]RecordRun
 
 	// Began names the directories of the kept files. Mounted lists the sources of the mounts of all containers on the
 	// host. A command of 0.7.0 sends neither, so its batch evicts nothing.
@@ -98,6 +100,13 @@ func (s *Store) Stage(b Batch, contents io.Reader) error {
 	if err := durable.MkdirAll(s.State, 0o700); err != nil {
 		return err
 	}
+
+	records, err := s.unpackRecords(b)
+	if err != nil {
+		return err
+	}
+	b.Changes = slices.Concat(b.Changes, records)
+
 	if err := s.recordEqual(b); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"github.com/docker/libnetwork/internal/util/durable"
 )
@@ -30,6 +31,9 @@ type Store struct {
 	// Host identifies this host, so that hosts that share a home directory keep separate state.
 	Host string
 
+	// summarized has the trees that Scan has summarized, by their real paths. summarizedMu guards it, since scans may overlap.
+	summarized   map[string]Tree
+	summarizedMu sync.Mutex
 	// staged is nil until Stage has succeeded.
 	staged *staging
 }

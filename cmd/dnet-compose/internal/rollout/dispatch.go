@@ -31,7 +31,7 @@ func (e *Executor) runPreparation(ctx context.Context, h *fleet.Host, action pla
 	case plan.ProvideImage:
 		return e.Images.ProvideImage(ctx, a)
 	case plan.StageFiles:
-		return e.stageFiles(ctx, h, a)
+		return e.stageFiles(ctx, a)
 	case plan.CheckReaders:
 		e.checkReaders(a)
 		return nil

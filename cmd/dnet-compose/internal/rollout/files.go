@@ -34,19 +34,33 @@ func (e *Executor) recordFiles(ctx context.Context, action plan.RecordFiles) err
 	return err
 }
 
-// stageFiles sends mounted files to a host's staging area. Containers do not see them until installFiles.
-func (e *Executor) stageFiles(ctx context.Context, h *fleet.Host, action plan.StageFiles) error {
-	err := fanout.Pipe(
-		func(contents io.Writer) error { return e.Fleet.Local.Send(ctx, action.Batch, contents) },
-		func(contents io.Reader) error { return h.Link.Agent.Stage(ctx, action.Batch, contents) },
-	)
+// stageFiles sends mounted files to a host's staging area, at once with the following uploads to other hosts. Containers do not see
+// the files until installFiles.
+func (e *Executor) stageFiles(ctx context.Context, first plan.StageFiles) error {
+	uploads := []plan.StageFiles{first}
+	for len(e.remaining) > 0 {
+		next, isUpload := e.remaining[0].(plan.StageFiles)
+		if !isUpload {
+			break
+		}
+		uploads = append(uploads, next)
+		e.remaining = e.remaining[1:]
+	}
 
-	return cnm.Wrap(h.Name, err)
+	return errors.Join(fanout.Each(uploads, len(uploads), func(_ int, upload plan.StageFiles) error {
+		h := e.Fleet.FindHost(upload.Host)
+		batch := upload.Batch.Pack(h.Files)
+
+		return cnm.Wrap(h.Name, fanout.Pipe(
+			func(contents io.Writer) error { return e.Fleet.Local.Send(ctx, batch, contents) },
+			func(contents io.Reader) error { return h.Link.Agent.Stage(ctx, batch, contents) },
+		))
+	})...)
 }
 
 // installFiles moves a host's staged files into place, unless a container that the command has started has failed
 // meanwhile. On the local host nothing is staged, and the agent only records the user's own edits.
-func (e *Executor) installFiles(ctx context.Context, h *fleet.Host, action plan.InstallFiles) (err error) {
+func (e *Executor) installFiles(ctx context.Context, h *fleet.Host, action plan.InstallFiles) error {
 	if err := e.watcher.Recheck(ctx); err != nil {
 		return err
 	}
@@ -56,14 +70,22 @@ func (e *Executor) installFiles(ctx context.Context, h *fleet.Host, action plan.
 		e.markChanged(h, action.Changed...)
 	}
 
-	_, err = h.Link.Agent.Install(ctx, agent.Mounts{Directory: e.Project.Directory(), Roots: action.Roots})
-	hasNoHomeDirectory := h.IsLocal && isUnwritable(err)
-	if err != nil && !hasNoHomeDirectory {
-		return cnm.Wrap(h.Name, err)
+	if err := e.installMounts(ctx, h, action.Roots); err != nil {
+		return err
 	}
 	e.gotFiles[h.ID] = append(e.gotFiles[h.ID], action.Services...)
 
 	return nil
+}
+
+// installMounts has a host's agent install the staged files of some mounts.
+func (e *Executor) installMounts(ctx context.Context, h *fleet.Host, roots []string) error {
+	_, err := h.Link.Agent.Install(ctx, agent.Mounts{Directory: e.Project.Directory(), Roots: roots})
+	if hasNoHomeDirectory := h.IsLocal && isUnwritable(err); hasNoHomeDirectory {
+		return nil
+	}
+
+	return cnm.Wrap(h.Name, err)
 }
 
 // isUnwritable reports whether a write has failed for lack of permission, or on a read-only file system.

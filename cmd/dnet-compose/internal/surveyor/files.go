@@ -2,15 +2,17 @@ package surveyor
 
 import (
 	"context"
+	"errors"
+	"slices"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// readFiles reads the checksums of bind-mounted files, so that the plan can tell which to copy. It scans each remote
-// host's copies into h.Files and the local originals into s.found.Files, all in parallel.
+// readFiles reads the checksums of bind-mounted files, so that the plan can tell which to copy. It scans the local
+// originals into s.found.Files, and then each remote host's copies into h.Files.
 func (s *surveyor) readFiles(ctx context.Context) error {
 	if !s.project.HasFiles() {
 		return nil
@@ -21,8 +23,8 @@ func (s *surveyor) readFiles(ctx context.Context) error {
 		localQuery.Copied = nil
 	}
 
-	var scans []func() error
-	var remoteReports []*mounted.Report
+	var hosts []*fleet.Host
+	var queries []mounted.Query
 	for _, h := range s.fleet.Hosts {
 		query := s.found.FileQuery(s.project, &h.Facts, s.want.Files)
 		hasRemoteAgent := !h.IsLocal && h.Link.Agent != nil
@@ -34,29 +36,42 @@ func (s *surveyor) readFiles(ctx context.Context) error {
 		localQuery.Copied = lists.SortUnique(append(localQuery.Copied, query.Copied...))
 		localQuery.Compared = lists.SortUnique(append(localQuery.Compared, query.Compared...))
 
-		h.Files = &mounted.Report{}
-		remoteReports = append(remoteReports, h.Files)
-		scans = append(scans, func() (err error) {
-			*h.Files, err = h.Link.Agent.Scan(ctx, query)
-			return cnm.Wrap(h.Name, err)
-		})
+		hosts = append(hosts, h)
+		queries = append(queries, query)
 	}
 	if isEmptyQuery(localQuery) {
 		return nil
 	}
 
 	localQuery.HostID = s.fleet.CheckoutID()
-	s.found.Files = &mounted.Report{}
-	scans = append(scans, func() (err error) {
-		*s.found.Files, err = s.fleet.Local.Scan(ctx, localQuery)
+	originals, err := s.fleet.Local.Scan(ctx, localQuery)
+	if err != nil {
 		return err
+	}
+	s.found.Files = &originals
+
+	known := originals.SumTrees()
+	errs := fleet.ForEachHost(hosts, func(i int, h *fleet.Host) error {
+		query := queries[i]
+		query.Known = map[string]mounted.Checksums{} // a host learns nothing of the mounts that it does not have
+		for _, root := range slices.Concat(query.Copied, query.Compared) {
+			query.Known[root] = known[root]
+		}
+
+		report, err := h.Link.Agent.Scan(ctx, query)
+		if err == nil {
+			err = report.Expand(&originals, query.Known)
+		}
+		h.Files = &report
+
+		return cnm.Wrap(h.Name, err)
 	})
-	if err := fanout.Run(scans...); err != nil {
+	if err := errors.Join(errs...); err != nil {
 		return err
 	}
 
 	// Ask Git about the remote files that come from another checkout, to tell whether they may be replaced.
-	s.found.Files.AskGit(ctx, remoteReports...)
+	originals.AskGit(ctx, lists.Map(hosts, func(h *fleet.Host) *mounted.Report { return h.Files })...)
 
 	return nil
 }
