@@ -118,12 +118,8 @@ func (p *Provider) buildChoice(h *fleet.Host, a plan.ProvideImage, use images.Us
 
 // CheckTags fails if the tag of a service's image has moved since it was provided. A rollout can take minutes, and
 // neither the user nor other projects wait for this project's lock.
-func (p *Provider) CheckTags(ctx context.Context, h *fleet.Host, step plan.Start) error {
-	if step.Verb != "up" { // start and restart create no container, so the tags do not matter
-		return nil
-	}
-
-	names := p.project.Images(step.Services)
+func (p *Provider) CheckTags(ctx context.Context, h *fleet.Host, services []string) error {
+	names := p.project.Images(services)
 	found, err := h.ImageStore().InspectAll(ctx, names)
 	if err != nil {
 		return cnm.Wrap(h.Name, err)

@@ -22,6 +22,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/record"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/rollout"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/sshlogin"
@@ -169,6 +170,10 @@ type job struct {
 	began     time.Time
 	// store is nil unless the survey has read the project's record.
 	store *record.Store
+	// composeVersion is empty until the first survey.
+	composeVersion string
+	// earlier is set in the job of a rollback, to the survey of a command that has changed nothing since.
+	earlier *survey.Survey
 	// model has the services that the survey has had Compose render.
 	model versions.Model
 	// unnamedOverride is the result of findUnnamedOverride.

@@ -175,6 +175,7 @@ func (s *fakeSite) serveDocker(h *fakeHost, r *http.Request, body []byte) (statu
 	if status := s.serveMove(h, r, body); status != 0 {
 		return status, nil
 	}
+	s.cost.requests++
 	kind, rest, _ := strings.Cut(r.URL.Path[1:], "/")
 	switch r.Method + " " + r.URL.Path {
 	case "GET /info":
@@ -190,15 +191,7 @@ func (s *fakeSite) serveDocker(h *fakeHost, r *http.Request, body []byte) (statu
 		}
 		return 200, list
 	case "GET /containers/json":
-		list := []survey.Container{}
-		for _, c := range h.containers {
-			state, _ := c.state()
-			list = append(list, c.Container)
-			list[len(list)-1].State = state.Status
-			list[len(list)-1].Status = "Up (" + state.Health.Status + ")"
-			list[len(list)-1].Image = h.listedImage(c)
-		}
-		return 200, list
+		return 200, s.listContainers(h, readFilter(r, "label"))
 	}
 	switch {
 	case kind == "containers":
@@ -212,6 +205,41 @@ func (s *fakeSite) serveDocker(h *fakeHost, r *http.Request, body []byte) (statu
 	return 404, nil
 }
 
+// readFilter returns the value of a request's filter, or "".
+func readFilter(r *http.Request, name string) string {
+	var filters map[string][]string
+	_ = json.Unmarshal([]byte(r.URL.Query().Get("filters")), &filters) // most requests have none
+
+	return strings.Join(filters[name], "")
+}
+
+// listContainers returns a host's containers that have a label "KEY=VALUE", or all if that is empty.
+func (s *fakeSite) listContainers(h *fakeHost, label string) []survey.Container {
+	key, value, _ := strings.Cut(label, "=")
+	if label == "" {
+		s.cost.fullLists++
+	}
+
+	list := []survey.Container{}
+	for _, c := range h.containers {
+		if c.Labels[key] != value {
+			continue
+		}
+		if strings.HasPrefix(c.Name(), foreignPrefix) {
+			s.cost.foreign++
+		}
+
+		state, _ := c.state()
+		listed := c.Container
+		listed.State = state.Status
+		listed.Status = "Up (" + state.Health.Status + ")"
+		listed.Image = h.listedImage(c)
+		list = append(list, listed)
+	}
+
+	return list
+}
+
 func (s *fakeSite) serveContainer(h *fakeHost, r *http.Request, path string) (status int, reply any) {
 	id, verb, _ := strings.Cut(path, "/")
 	c := h.container(id)
@@ -221,6 +249,7 @@ func (s *fakeSite) serveContainer(h *fakeHost, r *http.Request, path string) (st
 	state, restarts := c.state()
 	switch r.Method + " " + verb {
 	case "GET json":
+		s.cost.inspections++
 		d := fleet.Details{Name: c.Names[0], State: state, RestartCount: restarts}
 		d.Config.Labels, d.NetworkSettings.Networks = c.Labels, c.NetworkSettings.Networks
 		d.Config.Image = c.Image

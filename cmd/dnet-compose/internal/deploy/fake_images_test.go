@@ -18,6 +18,7 @@ import (
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 )
 
 // fakeImages is a host's image store. It behaves like Docker's classic store, but gives an image another ID on each
@@ -141,7 +142,7 @@ func (s *fakeSite) serveImages(h *fakeHost, r *http.Request, path string, body [
 	query := r.URL.Query()
 	switch path {
 	case "json":
-		return http.StatusOK, h.listImages()
+		return http.StatusOK, s.listImages(h, readFilter(r, "reference"))
 	case "get":
 		return http.StatusOK, s.saveImage(h, h.findImage(query.Get("names")))
 	case "load":
@@ -175,10 +176,19 @@ type fakeImageSummary struct {
 	Created  int64
 }
 
-func (h *fakeHost) listImages() []fakeImageSummary {
+// listImages returns a host's images, or those in a repository. Like Docker, it then omits their other tags.
+func (s *fakeSite) listImages(h *fakeHost, repository string) []fakeImageSummary {
 	var list []fakeImageSummary
 	for _, image := range h.images.list {
-		list = append(list, fakeImageSummary{ID: image.ID, RepoTags: image.RepoTags, Created: image.CreatedAt().Unix()})
+		tags := lists.Filter(image.RepoTags, func(tag string) bool { return repository == "" || images.Repository(tag) == repository })
+		if repository != "" && len(tags) == 0 {
+			continue
+		}
+		if strings.HasPrefix(contentOf(image), foreignPrefix) {
+			s.cost.foreign++
+		}
+
+		list = append(list, fakeImageSummary{ID: image.ID, RepoTags: tags, Created: image.CreatedAt().Unix()})
 	}
 
 	return list
@@ -272,6 +282,11 @@ func (s *fakeSite) loadImage(h *fakeHost, compressed []byte) (id string, _ error
 	return h.addImage(image).ID, nil
 }
 
+// ExportImage is not called, since no fake host has a socket or an SSH login.
+func (*fakeAgent) ExportImage(context.Context, agent.ImageQuery, io.Writer) error {
+	return errors.ErrUnsupported
+}
+
 func (a *fakeAgent) ReadBlob(ctx context.Context, projectName, name string) (data []byte, _ error) {
 	if err := a.host.images.recordErr; err != nil {
 		return nil, err
@@ -281,11 +296,6 @@ func (a *fakeAgent) ReadBlob(ctx context.Context, projectName, name string) (dat
 		data, err = a.store.ReadBlob(projectName, name)
 		return err
 	})
-
-// ExportImage is not called, since no fake host has a socket or an SSH login.
-func (*fakeAgent) ExportImage(context.Context, agent.ImageQuery, io.Writer) error {
-	return errors.ErrUnsupported
-}
 
 	return data, err
 }

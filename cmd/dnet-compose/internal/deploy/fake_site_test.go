@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -17,7 +16,6 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/console"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
@@ -25,8 +23,6 @@ import (
 	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
 	"github.com/docker/libnetwork/internal/util/faketime"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
@@ -84,6 +80,10 @@ type fakeSite struct {
 	clusterWaits int
 	// log lists the operations of the last command. cutOff lists the backends that it stopped while they could still get connections.
 	log, cutOff []string
+	// cost is reset by measure. costMu guards its fileBytes. stagedAt has the times at which uploads have ended.
+	cost     fakeCost
+	costMu   sync.Mutex
+	stagedAt []time.Time
 	// changes counts a command's mutating requests. The fault is injected when the count reaches faultAt.
 	fault            story.FaultKind
 	faultAt, changes int
@@ -201,101 +201,6 @@ func (s *fakeSite) Connect(_ context.Context, h *fleet.Host, line project.Host) 
 		h.OnClose(remote.close)
 	}
 	return nil
-}
-
-// fakeAgent is an agent whose paths are below the root of its host.
-type fakeAgent struct {
-	site  *fakeSite
-	host  *fakeHost
-	store *mounted.Store
-}
-
-func (s *fakeSite) newAgent(h *fakeHost) *fakeAgent {
-	return &fakeAgent{s, h, &mounted.Store{State: s.stateOf(h), Host: h.name}}
-}
-
-func (a *fakeAgent) close() {
-	a.site.mu.Lock()
-	defer a.site.mu.Unlock()
-	if a.host.lockedBy == a {
-		a.host.lockedBy = nil
-	}
-	a.store.Close()
-}
-
-func (a *fakeAgent) paths(paths []string) (out []string) {
-	for _, path := range paths {
-		out = append(out, a.host.root+path)
-	}
-	return out
-}
-
-func (a *fakeAgent) Lock(ctx context.Context, projectName string) error {
-	return a.site.step(ctx, false, func() error {
-		if a.host.lockedBy != nil && a.host.lockedBy != a {
-			return cnm.Conflict
-		}
-		a.host.lockedBy = a
-		if projectName == "" {
-			a.host.lockedBy = nil
-		}
-		return nil
-	})
-}
-
-func (a *fakeAgent) Survey(_ context.Context, paths []string) (agent.Facts, error) {
-	out := agent.Facts{Paths: map[string]string{}, BridgeDefaults: map[string]string{}, PortSettings: dockerapi.PortSettings{Known: true}}
-	for _, path := range paths {
-		switch info, err := os.Stat(a.host.root + path); {
-		case strings.HasPrefix(path, "/run/"), err == nil && !info.IsDir():
-			out.Paths[path] = "file"
-		case err == nil:
-			out.Paths[path] = "directory"
-		default:
-			out.Paths[path] = "missing"
-		}
-	}
-	return out, nil
-}
-
-func (a *fakeAgent) Scan(_ context.Context, q mounted.Query) (mounted.Report, error) {
-	q.Directory = a.host.root + q.Directory
-	for _, paths := range []*[]string{&q.Copied, &q.Compared, &q.Mounts, &q.Data, &q.Writable} {
-		*paths = a.paths(*paths)
-	}
-
-	report, err := a.store.Scan(q)
-	report.Trees = withoutPrefix(report.Trees, a.host.root)
-	return report, err
-}
-
-func withoutPrefix[V any](m map[string]V, prefix string) map[string]V {
-	out := map[string]V{}
-	for key, value := range m {
-		out[strings.TrimPrefix(key, prefix)] = value
-	}
-	return out
-}
-
-func (*fakeAgent) Send(_ context.Context, batch mounted.Batch, to io.Writer) error {
-	return batch.Send(to)
-}
-
-func (a *fakeAgent) Stage(ctx context.Context, batch mounted.Batch, contents io.Reader) error {
-	return a.site.step(ctx, true, func() error {
-		if !batch.Began.IsZero() { // otherwise it only records the local files
-			a.site.note("%s stages files", a.host.name)
-		}
-		return a.store.Stage(batch, contents)
-	})
-}
-
-func (a *fakeAgent) Install(ctx context.Context, m agent.Mounts) (replaced map[string]time.Time, _ error) {
-	err := a.site.step(ctx, true, func() (err error) {
-		replaced, err = a.store.Install(ctx, a.host.root+m.Directory, a.paths(m.Roots))
-		return err
-	})
-	return withoutPrefix(replaced, a.host.root), err
 }
 
 // Write implements story.Site.

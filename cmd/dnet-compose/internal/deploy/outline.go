@@ -287,15 +287,13 @@ func (p *source) formatSelectors(call command.ComposeCall) []string {
 
 // checkOutline returns an otherOutlineError if the command has loaded an outline that a later deployment has replaced.
 // A rollback from a checkout needs the outline too, because the checkout need not be the one that was deployed.
-func (j *job) checkOutline(ctx context.Context, members []httpapi.Host) error {
-	if j.store == nil || j.store.Record == nil || j.store.Record.Outline == nil {
+func (j *job) checkOutline(ctx context.Context, record *versions.Record, members []httpapi.Host) error {
+	if record == nil || record.Outline == nil {
 		return nil
 	}
 
-	recorded := *j.store.Record.Outline
-	isOutdated := j.source.outline != nil && !j.source.outline.Equal(recorded)
-	rollsBackFromCheckout := j.options.Kind == plan.Restore && j.project.Checkout != nil && j.source.outline == nil
-	if !isOutdated && !rollsBackFromCheckout {
+	isOutdated := j.source.outline != nil && !j.source.outline.Equal(*record.Outline)
+	if !isOutdated && !j.rollsBackFromCheckout() {
 		return nil
 	}
 
@@ -307,5 +305,9 @@ func (j *job) checkOutline(ctx context.Context, members []httpapi.Host) error {
 	}
 	j.fleet.KeepLogins()
 
-	return otherOutlineError{record: j.store.Record, view: view}
+	return otherOutlineError{record: record, view: view}
+}
+
+func (j *job) rollsBackFromCheckout() bool {
+	return j.options.Kind == plan.Restore && j.project.Checkout != nil && j.source.outline == nil
 }

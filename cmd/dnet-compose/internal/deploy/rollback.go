@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,10 +61,18 @@ func (j *job) rollBack(ctx context.Context) error {
 		return err
 	}
 
+	if j.rollsBackFromCheckout() { // the command starts again with the recorded outline, so a survey would be wasted
+		record, members, err := surveyor.ReadRecord(ctx, j.fleet, j.project, j.options.Without)
+		if err := cmp.Or(err, j.checkOutline(ctx, record, members)); err != nil {
+			return err
+		}
+	}
+
 	found, err := j.survey(ctx, surveyor.Scope{Lock: true, Cluster: true, Record: true})
 	if err != nil {
 		return err
 	}
+	j.earlier = &found
 
 	r := j.newRollback(found)
 	services, err := r.selectServices(named)

@@ -27,10 +27,11 @@ func (j *job) surveyAndRender(ctx context.Context, want surveyor.Scope, rendered
 	want.IsDryRun = j.options.DryRun
 	want.Configuration = j.options.Kind == plan.Restore
 
-	var composeVersion string
 	err := fanout.Run(
 		func() (err error) {
-			composeVersion, err = j.compose.CheckVersion(ctx)
+			if j.composeVersion == "" {
+				j.composeVersion, err = j.compose.CheckVersion(ctx)
+			}
 			return err
 		},
 		func() (err error) {
@@ -42,13 +43,13 @@ func (j *job) surveyAndRender(ctx context.Context, want surveyor.Scope, rendered
 			return err
 		},
 	)
-	found.ComposeVersion = composeVersion
+	found.ComposeVersion = j.composeVersion
 	j.project = j.project.WithConfiguration(found.Configuration)
-	if err != nil || want.Again {
+	if err != nil || want.Again || j.store == nil {
 		return found, err
 	}
 
-	return found, j.checkOutline(ctx, found.Cluster.Hosts)
+	return found, j.checkOutline(ctx, j.store.Record, found.Cluster.Hosts)
 }
 
 // chooseOverrides returns the overrides for a command without a plan. withFiles lists the services whose mounted files the

@@ -62,7 +62,10 @@ func (j *job) planDeployment(ctx context.Context, services []string) (recorder.D
 		return recorder.Deployment{}, nil, err
 	}
 
-	want := surveyor.Scope{Lock: true, Cluster: true, Record: true, Data: true, Images: services, Files: services, Again: request.Kind == plan.Restore}
+	want := surveyor.Scope{Lock: true, Cluster: true, Record: true, Data: true, Images: services, Files: services}
+	want.Again = request.Kind == plan.Restore
+	want.Earlier = j.earlier
+
 	found, err := j.surveyAndRender(ctx, want, services)
 	if err != nil {
 		return recorder.Deployment{}, nil, err

@@ -68,6 +68,11 @@ func (w *Watcher) Watch(c *Watched) {
 	}
 }
 
+// HasStarting reports whether the command has started a container for which it has not waited yet.
+func (w *Watcher) HasStarting() bool {
+	return slices.ContainsFunc(w.pending, func(c *Watched) bool { return c.Started })
+}
+
 // partition splits containers by a test of their service.
 func (w *Watcher) partition(containers []*Watched, matches func(service string) bool) (matching, others []*Watched) {
 	for _, c := range containers {

@@ -159,7 +159,7 @@ func (f *logFollower) includesLater(c survey.Container) bool {
 func (f *logFollower) wakeSources(ctx context.Context, h *logHost, selects func(survey.Container) bool) error {
 	defer f.beginReading()()
 
-	containers, err := fleet.Get[[]survey.Container](ctx, h.Host, "/containers/json?all=1")
+	containers, err := fleet.Get[[]survey.Container](ctx, h.Host, fleet.ProjectContainersPath(f.project.Name))
 	if err != nil {
 		return err
 	}
@@ -264,7 +264,7 @@ func (f *logFollower) expectsContainers(ctx context.Context) bool {
 
 	isActive := func(c survey.Container) bool { return f.includes(c) && (c.Running() || c.State == "created") }
 	for _, h := range liveHosts {
-		containers, _ := fleet.Get[[]survey.Container](ctx, h, "/containers/json?all=1") // watchHost reports a loss
+		containers, _ := fleet.Get[[]survey.Container](ctx, h, fleet.ProjectContainersPath(f.project.Name)) // watchHost reports a loss
 		if slices.ContainsFunc(containers, isActive) {
 			return true
 		}

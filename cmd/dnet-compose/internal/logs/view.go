@@ -119,7 +119,7 @@ func (v *View) Attach(ctx context.Context, hosts []*fleet.Host, began time.Time)
 	}
 
 	for _, h := range hosts {
-		containers, now, err := fleet.GetWithHostTime[[]survey.Container](ctx, h, "/containers/json?all=1")
+		containers, now, err := fleet.GetWithHostTime[[]survey.Container](ctx, h, fleet.ProjectContainersPath(v.project.Name))
 		if err != nil {
 			return cnm.Wrap(h.Name, err)
 		}

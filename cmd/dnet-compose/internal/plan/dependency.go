@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"reflect"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -19,6 +20,9 @@ type Dependency struct {
 	// Required is false if a failure is only a warning.
 	Required bool
 }
+
+// Equal reports whether two dependencies are the same.
+func (d Dependency) Equal(other Dependency) bool { return reflect.DeepEqual(d, other) }
 
 // Judge says whether a container meets the condition, has failed to, or may still meet it. The phrase is for messages.
 func (d Dependency) Judge(state survey.State) (readiness.Progress, string) {

@@ -294,7 +294,7 @@ func (r *Recorder) fingerprintAnswering(ctx context.Context, hasSucceeded bool) 
 		ctx, cancel := fleet.WithRequestTimeout(ctx)
 		defer cancel()
 
-		return h.RefreshContainers(ctx)
+		return h.RefreshProject(ctx)
 	})
 
 	return r.store.FingerprintHosts(fleet.SelectSucceeded(r.fleet.Hosts, errs))

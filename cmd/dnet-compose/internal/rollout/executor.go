@@ -98,8 +98,15 @@ func (e *Executor) Execute(ctx context.Context, actions []plan.Action) error {
 			return err
 		}
 
+		hasRun, err := e.runIdle(ctx)
+		if err != nil {
+			return err
+		}
+		if hasRun {
+			continue
+		}
+
 		// count is the number of actions that must now run as a unit, or 0 if the next one may be interrupted.
-		var err error
 		if count := plan.CountIndivisible(e.remaining); count > 0 && !e.Options.DryRun {
 			err = e.runIndivisible(ctx, count)
 		} else {

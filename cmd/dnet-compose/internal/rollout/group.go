@@ -11,7 +11,6 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/planner"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
-	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // runGroup runs a step, at once with the following steps of its group, and hands their containers to the watcher, even
@@ -53,15 +52,7 @@ func (e *Executor) runGroup(ctx context.Context, first plan.Start) error {
 
 // prepareRuns reads the present state of a group's hosts, and finds out what each step changes.
 func (e *Executor) prepareRuns(ctx context.Context, steps []plan.Start) ([]*stepRun, error) {
-	errs := fanout.Each(steps, len(steps), func(_ int, step plan.Start) error {
-		h := e.Fleet.FindHost(step.Host)
-
-		return fanout.Run(
-			func() error { return e.Images.CheckTags(ctx, h, step) },
-			func() error { return cnm.Wrap(h.Name, h.RefreshContainers(ctx)) },
-		)
-	})
-	if err := errors.Join(errs...); err != nil {
+	if err := e.readHosts(ctx, steps); err != nil {
 		return nil, err
 	}
 

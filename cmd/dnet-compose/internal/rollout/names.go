@@ -86,5 +86,5 @@ func (e *Executor) reconnect(ctx context.Context, h *fleet.Host, action plan.Rec
 	})
 	e.Fleet.WaitForCluster(ctx)
 
-	return cnm.Wrap(h.Name, errors.Join(cmp.Or(errs...), h.RefreshContainers(ctx)))
+	return cnm.Wrap(h.Name, errors.Join(cmp.Or(errs...), h.RefreshProject(ctx)))
 }

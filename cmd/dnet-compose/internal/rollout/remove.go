@@ -33,7 +33,7 @@ func (e *Executor) removeServices(ctx context.Context, h *fleet.Host, services [
 	}
 	e.Fleet.WaitForCluster(ctx)
 
-	return h.RefreshContainers(ctx)
+	return h.RefreshProject(ctx)
 }
 
 // stopForRemoval stops some services on a host. Its heading omits the services that a data move has already stopped.
@@ -90,7 +90,7 @@ func (e *Executor) cleanUpUpdate(ctx context.Context, h *fleet.Host, action plan
 		return cnm.Wrap(h.Name, err)
 	}
 
-	return cnm.Wrap(h.Name, h.RefreshContainers(ctx))
+	return cnm.Wrap(h.Name, h.RefreshProject(ctx))
 }
 
 // removeContainers stops and removes containers at once. Their volumes stay.
@@ -107,5 +107,5 @@ func (e *Executor) removeContainers(ctx context.Context, h *fleet.Host, ids []st
 		return h.Do(ctx, http.MethodDelete, fleet.ContainerPath(id), nil)
 	})
 
-	return cnm.Wrap(h.Name, errors.Join(cmp.Or(errs...), h.RefreshContainers(ctx)))
+	return cnm.Wrap(h.Name, errors.Join(cmp.Or(errs...), h.RefreshProject(ctx)))
 }

@@ -105,7 +105,7 @@ func (e *Executor) retireOld(ctx context.Context, update startFirstUpdate) error
 // restoreOld removes every container that the step has created, and gives the old containers their names back.
 func (e *Executor) restoreOld(ctx context.Context, update startFirstUpdate) error {
 	h := update.host
-	if err := h.RefreshContainers(ctx); err != nil {
+	if err := h.RefreshProject(ctx); err != nil {
 		return cnm.Wrap(h.Name, err)
 	}
 

@@ -121,7 +121,7 @@ func (e *Executor) runCompose(ctx context.Context, run *stepRun, services []stri
 	}
 	err := runVerb(ctx, run.host, run.Verb, append(e.Options.StepFlags(step), flags...), services)
 
-	refreshErr := run.host.RefreshContainers(ctx)
+	refreshErr := run.host.RefreshProject(ctx)
 	run.isUnread = refreshErr != nil
 
 	return cmp.Or(err, cnm.Wrap(run.host.Name, refreshErr))

@@ -12,9 +12,11 @@ import (
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/record"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -27,6 +29,8 @@ type Scope struct {
 	Without []string
 	// Again reuses the connections and the lock of an earlier survey, as a rollback does once it has chosen its services.
 	Again bool
+	// Earlier is that survey if the command has changed nothing since. Only the facts that depend on the services are read then.
+	Earlier *survey.Survey
 	// Lock keeps other commands from changing the project, from before the survey until the command ends. WaitsForLock
 	// waits for another command to release the lock, instead of failing. With IsDryRun, the lock is not taken.
 	Lock, WaitsForLock, IsDryRun bool
@@ -56,6 +60,22 @@ func Survey(ctx context.Context, f *fleet.Fleet, p *project.Project, want Scope,
 	}
 
 	return s.found, s.store, err
+}
+
+// ReadRecord connects to the hosts, and reads only the project's record, its containers and the cluster's members. It takes no lock.
+func ReadRecord(ctx context.Context, f *fleet.Fleet, p *project.Project, without []string) (*versions.Record, []httpapi.Host, error) {
+	const needsDaemons = true
+
+	if err := f.Connect(ctx, "", without, needsDaemons); err != nil {
+		return nil, nil, err
+	}
+
+	s := &surveyor{fleet: f, project: p, want: Scope{Record: true}}
+	if err := cmp.Or(s.readListed(ctx), s.readRecord(ctx)); err != nil {
+		return nil, nil, err
+	}
+
+	return s.store.Record, s.found.Cluster.Hosts, nil
 }
 
 func (s *surveyor) connectAndLock(ctx context.Context) error {
@@ -90,39 +110,11 @@ type surveyor struct {
 func (s *surveyor) readAll(ctx context.Context) error {
 	s.found = survey.Survey{Unreachable: s.fleet.Unreachable, IsComplete: s.want.Cluster, Now: time.Now()}
 
-	err := fanout.Run(
-		func() error { return s.readCluster(ctx) },
-		func() error {
-			s.askEachHost(ctx, s.readHost)
-			return nil
-		},
-	)
-	if err != nil {
+	if err := s.readListed(ctx); err != nil {
 		return err
 	}
-
-	if ctx.Err() != nil { // a later stage would blame a host that has answered
-		return cmp.Or(s.fleet.UnreachableError(), ctx.Err())
-	}
-
-	if s.want.Cluster {
-		s.askEachHost(ctx, s.identifyHost)
-		readDetached(ctx, s.fleet, s.project, s.found.Cluster.Endpoints)
-	}
-	for _, h := range s.fleet.Hosts {
-		s.found.Hosts = append(s.found.Hosts, &h.Facts)
-	}
-
-	if !s.fleet.FromCheckout && (s.want.Cluster || len(s.want.Images) > 0) {
-		s.readUnlistedLocalHost(ctx)
-	}
-	if s.fleet.FromCheckout && s.want.OwnImages {
-		if err := s.readOwnImages(ctx); err != nil {
-			return err
-		}
-	}
-	if s.want.Cluster {
-		s.readUnlistedHosts(ctx)
+	if err := s.readUnlisted(ctx); err != nil {
+		return err
 	}
 	if err := s.readConfiguration(ctx); err != nil {
 		return err
@@ -137,7 +129,7 @@ func (s *surveyor) readAll(ctx context.Context) error {
 		return err
 	}
 
-	err = fanout.Run(
+	err := fanout.Run(
 		func() error { return s.readOwners(ctx) },
 		func() error {
 			return cmp.Or(fleet.ForEachHost(s.fleet.Hosts, func(_ int, h *fleet.Host) error {
@@ -148,6 +140,80 @@ func (s *surveyor) readAll(ctx context.Context) error {
 
 	// An interruption must fail the survey, although above it may only have made hosts look unreachable.
 	return cmp.Or(err, ctx.Err())
+}
+
+// readListed reads the cluster, and the hosts in compose.hosts.
+func (s *surveyor) readListed(ctx context.Context) error {
+	readCluster, readHost := s.readCluster, s.readHost
+	if s.want.Earlier != nil {
+		s.found.Cluster = s.want.Earlier.Cluster
+		readCluster, readHost = s.readLocalPaths, s.readServiceFacts
+	}
+
+	err := fanout.Run(
+		func() error { return readCluster(ctx) },
+		func() error {
+			s.askEachHost(ctx, readHost)
+			return nil
+		},
+	)
+	if err != nil {
+		return err
+	}
+
+	if ctx.Err() != nil { // a later stage would blame a host that has answered
+		return cmp.Or(s.fleet.UnreachableError(), ctx.Err())
+	}
+
+	if s.want.Cluster && s.want.Earlier == nil {
+		s.askEachHost(ctx, s.identifyHost)
+		readDetached(ctx, s.fleet, s.project, s.found.Cluster.Endpoints)
+	}
+	s.found.Hosts = s.fleet.ListFacts()
+
+	return nil
+}
+
+// readUnlisted reads the hosts that compose.hosts does not list.
+func (s *surveyor) readUnlisted(ctx context.Context) error {
+	if !s.fleet.FromCheckout && (s.want.Cluster || len(s.want.Images) > 0) {
+		s.readUnlistedLocalHost(ctx)
+	}
+	if s.fleet.FromCheckout && s.want.OwnImages {
+		if err := s.readOwnImages(ctx); err != nil {
+			return err
+		}
+	}
+
+	if s.want.Earlier != nil {
+		s.found.Hosts = append(s.found.Hosts, lists.Filter(s.want.Earlier.Hosts, func(h *survey.Facts) bool { return h.Unlisted && !h.IsLocal })...)
+	} else if s.want.Cluster {
+		s.readUnlistedHosts(ctx)
+	}
+
+	return nil
+}
+
+// readLocalPaths reads the kinds of the project's paths on this machine.
+func (s *surveyor) readLocalPaths(ctx context.Context) error {
+	localHost := s.fleet.NewAgentOnlyHost()
+	err := localHost.ReadSystemFacts(ctx, s.project.Paths())
+	s.found.LocalPaths = localHost.Paths
+
+	return err
+}
+
+// readServiceFacts reads the facts of a surveyed host that depend on the definitions of the services: their paths and images.
+func (s *surveyor) readServiceFacts(ctx context.Context, h *fleet.Host) error {
+	ctx, cancel := fleet.WithRequestTimeout(ctx)
+	defer cancel()
+
+	err := fanout.Run(func() error { return h.ReadSystemFacts(ctx, s.project.Paths()) }, func() error { return s.readTaggedImages(ctx, h) })
+	if err != nil {
+		return err
+	}
+
+	return s.readUntaggedImages(ctx, h)
 }
 
 // readRecord sets s.store, if the scope asks for it.
@@ -184,7 +250,6 @@ func (s *surveyor) readCluster(ctx context.Context) error {
 		return nil
 	}
 
-	localHost := s.fleet.NewAgentOnlyHost()
 	err := fanout.Run(
 		func() (err error) {
 			cluster.Hosts, err = daemon.Hosts(ctx)
@@ -209,12 +274,11 @@ func (s *surveyor) readCluster(ctx context.Context) error {
 			cluster.Balanced, err = daemon.BalancedServices(ctx, fleet.AllNetworks)
 			return err
 		},
-		func() error { return localHost.ReadSystemFacts(ctx, s.project.Paths()) },
+		func() error { return s.readLocalPaths(ctx) },
 	)
 	if err != nil {
 		return err
 	}
-	s.found.LocalPaths = localHost.Paths
 
 	if !slices.ContainsFunc(cluster.Hosts, func(h httpapi.Host) bool { return h.Self }) {
 		err := errors.New("this host is in no cluster; to create one, run this with any other hosts added: dnet cluster add localhost")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 )
@@ -20,7 +21,12 @@ func (s *surveyor) readContainers(ctx context.Context, h *fleet.Host) error {
 		close(printed)
 	})
 
-	err := h.Refresh(ctx)
+	refresh := h.RefreshProject
+	if s.needsOtherProjects() {
+		refresh = h.RefreshContainers
+	}
+
+	err := fanout.Run(func() error { return refresh(ctx) }, func() error { return h.RefreshNetworks(ctx) })
 	if notice.Stop() {
 		return err
 	}
@@ -31,4 +37,12 @@ func (s *surveyor) readContainers(ctx context.Context, h *fleet.Host) error {
 	}
 
 	return nil
+}
+
+// needsOtherProjects reports whether the command must know the containers of other projects, which may hold a port, a name, an
+// image or data, or write to a mount.
+func (s *surveyor) needsOtherProjects() bool {
+	comparesFiles := len(s.project.CopiedMounts(s.want.Files)) > 0
+
+	return s.want.Lock || s.want.Cluster || s.want.Data || comparesFiles
 }

@@ -1,0 +1,118 @@
+package deploy
+
+import (
+	"context"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
+)
+
+// fakeAgent is an agent whose paths are below the root of its host.
+type fakeAgent struct {
+	site  *fakeSite
+	host  *fakeHost
+	store *mounted.Store
+}
+
+func (s *fakeSite) newAgent(h *fakeHost) *fakeAgent {
+	return &fakeAgent{s, h, &mounted.Store{State: s.stateOf(h), Host: h.name}}
+}
+
+func (a *fakeAgent) close() {
+	a.site.mu.Lock()
+	defer a.site.mu.Unlock()
+	if a.host.lockedBy == a {
+		a.host.lockedBy = nil
+	}
+	a.store.Close()
+}
+
+func (a *fakeAgent) paths(paths []string) (out []string) {
+	for _, path := range paths {
+		out = append(out, a.host.root+path)
+	}
+	return out
+}
+
+func (a *fakeAgent) Lock(ctx context.Context, projectName string) error {
+	return a.site.step(ctx, false, func() error {
+		if a.host.lockedBy != nil && a.host.lockedBy != a {
+			return cnm.Conflict
+		}
+		a.host.lockedBy = a
+		if projectName == "" {
+			a.host.lockedBy = nil
+		}
+		return nil
+	})
+}
+
+func (a *fakeAgent) Survey(_ context.Context, paths []string) (agent.Facts, error) {
+	out := agent.Facts{Paths: map[string]string{}, BridgeDefaults: map[string]string{}, PortSettings: dockerapi.PortSettings{Known: true}}
+	for _, path := range paths {
+		switch info, err := os.Stat(a.host.root + path); {
+		case strings.HasPrefix(path, "/run/"), err == nil && !info.IsDir():
+			out.Paths[path] = "file"
+		case err == nil:
+			out.Paths[path] = "directory"
+		default:
+			out.Paths[path] = "missing"
+		}
+	}
+	return out, nil
+}
+
+func (a *fakeAgent) Scan(_ context.Context, q mounted.Query) (mounted.Report, error) {
+	q.Directory = a.host.root + q.Directory
+	for _, paths := range []*[]string{&q.Copied, &q.Compared, &q.Mounts, &q.Data, &q.Writable} {
+		*paths = a.paths(*paths)
+	}
+
+	known := map[string]mounted.Checksums{}
+	for root, checksums := range q.Known {
+		known[a.host.root+root] = checksums
+	}
+	q.Known = known
+
+	report, err := a.store.Scan(q)
+	a.countFileBytes(q, report)
+	report.Trees = withoutPrefix(report.Trees, a.host.root)
+	return report, err
+}
+
+func withoutPrefix[V any](m map[string]V, prefix string) map[string]V {
+	out := map[string]V{}
+	for key, value := range m {
+		out[strings.TrimPrefix(key, prefix)] = value
+	}
+	return out
+}
+
+func (*fakeAgent) Send(_ context.Context, batch mounted.Batch, to io.Writer) error {
+	return batch.Send(to)
+}
+
+func (a *fakeAgent) Stage(ctx context.Context, batch mounted.Batch, contents io.Reader) error {
+	return a.site.step(ctx, true, func() error {
+		if !batch.Began.IsZero() { // otherwise it only records the local files
+			a.site.note("%s stages files", a.host.name)
+			a.site.stagedAt = append(a.site.stagedAt, time.Now())
+		}
+		a.countFileBytes(batch)
+		return a.store.Stage(batch, contents)
+	})
+}
+
+func (a *fakeAgent) Install(ctx context.Context, m agent.Mounts) (replaced map[string]time.Time, _ error) {
+	err := a.site.step(ctx, true, func() (err error) {
+		replaced, err = a.store.Install(ctx, a.host.root+m.Directory, a.paths(m.Roots))
+		return err
+	})
+	return withoutPrefix(replaced, a.host.root), err
+}
