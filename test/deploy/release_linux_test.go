@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,12 +22,12 @@ const (
 )
 
 // newRelease returns the project "release" on new hosts, not yet deployed.
-func newRelease(t testing.TB, hosts int) project {
+func newRelease(t testing.TB, hosts int, changes ...func(*host)) project {
 	if _, err := os.Stat("/usr/sbin/nginx"); err != nil {
 		t.Skip("needs nginx: scripts/install-deps bench")
 	}
 
-	p := project{newFleet(t, hosts), t, "release"}
+	p := project{newFleet(t, hosts, changes...), t, "release"}
 	image(t, p.fleet[0], "box", "one")
 	p.fleet[0].Run(t, nginxScript)
 
@@ -107,38 +108,74 @@ func TestFastReleasesLoseNothing(t *testing.T) {
 	}
 }
 
+// TestCommandsLogInOnce counts the logins of a release and of a rollback from a laptop, with one replica and with three.
+func TestCommandsLogInOnce(t *testing.T) {
+	kerneltest.NeedLong(t)
+
+	hosts := newFleet(t, 3)
+	image(t, hosts[0], "box", "one")
+	hosts[0].Run(t, "rm -r '/var/lib/my projects'")
+	alice := checkOut(t, newLaptop(t, hosts), "alice", "lossless")
+
+	lines := []string{"project: directory /var/lib/lossless", "service web: start-first parallelism=0 monitor=1s"}
+	for i, placed := range [][]string{{"host1 web single", "host2", "host3"}, {"host1 web single", "host2 web", "host3 web"}} {
+		alice.place(slices.Concat(placed, lines)...)
+		alice.run(fmt.Sprintf("VERSION=old%d dnet compose up --yes", i))
+
+		for _, command := range []string{"VERSION=new dnet compose up --yes", "dnet compose rollback"} {
+			before := []int{alice.logins(hosts[0]), alice.logins(hosts[1]), alice.logins(hosts[2])}
+			alice.run(command)
+
+			for j, h := range hosts {
+				if logins := alice.logins(h) - before[j]; logins != 1 {
+					t.Errorf("%s has logged in to %s %d times", command, h.Name, logins)
+				}
+			}
+		}
+		hosts[0].Run(t, fmt.Sprintf("docker exec lossless-web-1 sh -c 'test $VERSION = old%d'", i))
+	}
+}
+
 // timedRelease is one way to deploy the application, as a project of its own.
 type timedRelease struct {
 	name, dnet, option string
-	releases           []float64
-	rollbacks          []float64
+	// megabytes is the size of a layer below the application.
+	megabytes           int
+	releases, rollbacks []float64
 }
 
-// BenchmarkGoalRelease times a one-line release on three hosts, in turns with the dnet compose of release 0.8.0.
+// BenchmarkGoalRelease times a one-line release and its rollback, from a laptop to three hosts at once, with containerd's store. The
+// dnet compose of the previous release takes turns with the current one, which also deploys a large image.
 func BenchmarkGoalRelease(b *testing.B) {
-	const goalInTurn, goalAtOnce, rollbackNoise = 0.38, 0.33, 1.05
+	const releaseGoal, largeGoal, rollbackGoal = 0.67, 1.15, 0.6
 
-	programs := binaries.FirstRecord(b)
-	p := newRelease(b, 3)
-	check(b, os.CopyFS(filepath.Join(p.fleet[0].Dir, "previous"), os.DirFS(programs)))
+	hosts := newRelease(b, 3, withContainerdStore(1, 2, 3)).fleet
+	installBuildx(b, hosts[0])
+	laptop := newLaptop(b, hosts)
+	check(b, os.CopyFS(filepath.Join(laptop.Dir, "previous"), os.DirFS(binaries.Previous(b))))
 
 	previous := &timedRelease{name: "previous", dnet: "/var/lib/previous/dnet"}
-	inTurn := &timedRelease{name: "in-turn", dnet: "dnet"}
-	atOnce := &timedRelease{name: "at-once", dnet: "dnet", option: allAtOnce}
-	ways := []*timedRelease{previous, inTurn, atOnce}
+	small := &timedRelease{name: "small", dnet: "dnet", option: " monitor=1s"}
+	large := &timedRelease{name: "large", dnet: "dnet", option: " monitor=1s", megabytes: 300}
+	ways := []*timedRelease{previous, small, large}
 
+	var checkouts []project
 	timeCommand := func(i int, edit, verb string) float64 {
-		way := ways[i]
-		script := fmt.Sprintf("cd ../%s; %s PORT=%d %s compose %s", way.name, edit, proxyPort+i, way.dnet, verb)
+		script := fmt.Sprintf("%s DOCKER_BUILDKIT=1 PORT=%d %s compose -p %s %s", edit, proxyPort+i, ways[i].dnet, ways[i].name, verb)
 
 		began := time.Now()
-		p.run(script, "changed: host1, host2, host3;")
+		checkouts[i].run(script, "changed: host1, host2, host3;")
 		return time.Since(began).Seconds()
 	}
+
 	for i, way := range ways {
-		p.place("host1 app proxy db", "host2 app proxy", "host3 app proxy", way.option)
-		p.run("cp -r . ../" + way.name)
-		timeCommand(i, "", "up")
+		checkout := checkOut(b, laptop, way.name, "release")
+		checkout.place("host1 app proxy db", "host2 app proxy", "host3 app proxy", allAtOnce+way.option, "project: directory /var/lib/"+way.name)
+		checkouts = append(checkouts, checkout)
+
+		hosts[0].Run(b, fmt.Sprintf(`mkdir /var/lib/base; cd /var/lib/base; head -c %d /dev/urandom >libraries
+			printf 'FROM box\nCOPY libraries /\n' >Dockerfile; DOCKER_BUILDKIT=1 docker build --tag base-%s .; rm -r /var/lib/base`, way.megabytes*1e6, way.name))
+		timeCommand(i, "sed -i 's/FROM box/FROM base-"+way.name+"/' app/Dockerfile; ", "up")
 	}
 
 	version := 1
@@ -156,16 +193,15 @@ func BenchmarkGoalRelease(b *testing.B) {
 	for _, way := range ways {
 		b.Logf("%s: releases %.1f s, rollbacks %.1f s", way.name, way.releases, way.rollbacks)
 	}
-	for way, goal := range map[*timedRelease]float64{inTurn: goalInTurn, atOnce: goalAtOnce} {
-		release := stats.Median(way.releases)
-		ratio := release / stats.Median(previous.releases)
-		b.ReportMetric(ratio, way.name+"-ratio")
 
+	compare := func(name string, seconds, base []float64, goal float64) {
+		ratio := stats.Median(seconds) / stats.Median(base)
+		b.ReportMetric(ratio, name+"-ratio")
 		if ratio > goal {
-			b.Errorf("%s: a release takes %.2f of 0.8.0's time; the goal is %.2f", way.name, ratio, goal)
-		}
-		if rollback := stats.Median(way.rollbacks); rollback > rollbackNoise*release {
-			b.Errorf("%s: a rollback takes %.1f s, and a release %.1f s", way.name, rollback, release)
+			b.Errorf("%s: the ratio is %.2f; the goal is %.2f", name, ratio, goal)
 		}
 	}
+	compare("release", small.releases, previous.releases, releaseGoal)
+	compare("large", large.releases, small.releases, largeGoal)
+	compare("rollback", small.rollbacks, previous.rollbacks, rollbackGoal)
 }
