@@ -116,15 +116,22 @@ type clusterFacts struct {
 	doubt string
 }
 
+// newLocalClient returns the client for this host's daemon, even if DNET_HOST names another host, as it does on a laptop.
+func newLocalClient() (*client.Client, error) {
+	if daemon, err := client.New(os.Getenv("DNET_HOST")); err == nil && daemon.Local() {
+		return daemon, nil
+	}
+
+	return client.New("")
+}
+
 func askDaemon(ctx context.Context, projectName string) clusterFacts {
 	ctx, cancel := context.WithTimeout(ctx, daemonTimeout)
 	defer cancel()
 
-	daemon, err := client.New(os.Getenv("DNET_HOST"))
-	if err != nil || !daemon.Local() { // the variable names another host, as it does on a laptop
-		if daemon, err = client.New(""); err != nil {
-			return clusterFacts{doubt: err.Error()}
-		}
+	daemon, err := newLocalClient()
+	if err != nil {
+		return clusterFacts{doubt: err.Error()}
 	}
 	defer daemon.Close()
 

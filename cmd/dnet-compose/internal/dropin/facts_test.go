@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
@@ -167,6 +168,23 @@ func TestDaemonIsAsked(t *testing.T) {
 	isMember.Store(true)
 	if got := askDaemon(t.Context(), "shop"); got.isOutside || got.hostID != "w" || !got.hasNetwork || got.doubt == "" {
 		t.Errorf("on a worker: %+v", got)
+	}
+}
+
+// Another host's daemon would answer for that host's containers and data.
+func TestOnlyTheLocalDaemonIsAsked(t *testing.T) {
+	usual, err := client.New("")
+	check(t, err)
+
+	for variable, want := range map[string]string{
+		"unix:///run/other.sock": "unix:///run/other.sock",
+		"tcp://192.0.2.1:2385":   usual.Address(),
+		"no address://":          usual.Address(),
+	} {
+		t.Setenv("DNET_HOST", variable)
+		if daemon, err := newLocalClient(); err != nil || daemon.Address() != want {
+			t.Errorf("with DNET_HOST=%s: got %v, want the address %s", variable, err, want)
+		}
 	}
 }
 
