@@ -104,7 +104,7 @@ func rolloutMutants() []mutant {
 		},
 		{
 			name: "compose: the last old replica stops before the first new one has proved itself",
-			file: composeDir + "/health/min_ready.go", from: "if first != nil && time.Since(first.began) < MinReadyTime {", to: "if false {",
+			file: composeDir + "/health/min_ready.go", from: "if w.isTooYoung(first) {", to: "if false {",
 			test: testID{deploy, "TestCrashAfterTheHealthCheckLeavesAnOldReplica"}, says: "the hosts serve",
 		},
 		{

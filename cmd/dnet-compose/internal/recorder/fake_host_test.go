@@ -131,7 +131,9 @@ func (h *fakeHost) answerDocker(r *http.Request) any {
 	case r.URL.Path == "/images/json":
 		return lists.Map(lists.SortedKeys(h.tags), func(tag string) any { return map[string]any{"Id": h.tags[tag], "RepoTags": []string{tag}} })
 	case request == "GET images":
-		return newImage(id)
+		image := newImage(id)
+		image.RepoTags = lists.Filter(lists.SortedKeys(h.tags), func(tag string) bool { return h.tags[tag] == id })
+		return image
 	case request == "POST images":
 		h.tags[r.FormValue("repo")+":"+r.FormValue("tag")] = id
 	case request == "DELETE images":
