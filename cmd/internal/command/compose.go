@@ -243,7 +243,12 @@ func configureVerb(cmd *cobra.Command) {
 	case "agent":
 		cmd.Hidden = true // only another host's dnet compose runs it
 	case "run", "exec":
-		flags.String("on", "", "`host` of compose.hosts to use (default this one if it has the service, or else the first)")
+		usual := "this one if it has the service, or else the first"
+		if name == "run" {
+			usual = "that of a task's data; otherwise " + usual
+		}
+		flags.String("on", "", "`host` of compose.hosts to use (default "+usual+")")
+
 		// As for "with", flags after the first positional argument belong to the user's program.
 		cmd.Annotations = map[string]string{program: "true"}
 		flags.SetInterspersed(false)
