@@ -113,6 +113,9 @@ func (p project) hosts() string {
 		if s.startsFirst {
 			fmt.Fprintf(&out, "service %s: start-first parallelism=%d\n", s.name, s.parallelism)
 		}
+		if s.startsFirst && s.parallelism != 1 {
+			fmt.Fprintf(&out, "service %s: monitor=2s\n", s.name)
+		}
 	}
 	return out.String()
 }
