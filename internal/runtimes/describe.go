@@ -260,7 +260,7 @@ func (f *follower) storeDescription(ctx context.Context, sb *cnm.Sandbox, d desc
 		f.translator.update(ctx, sb) // its ports must work before it gets connections
 	}
 
-	var portsAreOutdated, healthIsOutdated bool
+	var isOutdated bool
 	err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, members []*cnm.Endpoint) {
 		// Skip the endpoints that have joined since the runtime was asked.
 		members = slices.DeleteFunc(slices.Clone(members), func(ep *cnm.Endpoint) bool {
@@ -268,21 +268,7 @@ func (f *follower) storeDescription(ctx context.Context, sb *cnm.Sandbox, d desc
 		})
 		rename(members, sb.Runtime.Name, d.Name)
 
-		// Replace sb.Runtime, but keep the fields that do not come from the report.
-		d.Stopping = sb.Runtime.Stopping // Docker still reports the container as running; see returnSurvivor
-		if sb.Runtime.ID != "" {
-			d.NotListening = sb.Runtime.NotListening // after the first inspection, only pollListener clears it
-		}
-		if healthIsOutdated = d.Health == "" && f.mayPredatePause(sb, d.report); healthIsOutdated {
-			d.Health = healthPaused
-		}
-		d.PortsVersion = sb.Runtime.PortsVersion
-		if portsAreOutdated = d.report.predatesPorts(sb.Runtime); portsAreOutdated {
-			d.Published = sb.Runtime.Published
-		} else if !slices.Equal(d.Published, sb.Runtime.Published) {
-			d.PortsVersion = d.report.asked
-		}
-		d.Translations = sb.Runtime.Translations
+		isOutdated = f.keepNewerFields(&d, sb)
 		sb.Runtime = d.Runtime
 
 		for _, ep := range members {
@@ -311,10 +297,34 @@ func (f *follower) storeDescription(ctx context.Context, sb *cnm.Sandbox, d desc
 			return fmt.Errorf("the container has no endpoint %.12s", ep.Name)
 		}
 	}
-	if portsAreOutdated || healthIsOutdated {
+	if isOutdated {
 		return errAgain
 	}
 	return nil
+}
+
+// keepNewerFields copies the fields of a sandbox's record into a description that do not come from the runtime's report, or are
+// newer than that. It reports whether the latter is the case.
+func (f *follower) keepNewerFields(d *description, sb *cnm.Sandbox) (isOutdated bool) {
+	d.Stopping = sb.Runtime.Stopping // Docker still reports the container as running; see returnSurvivor
+	d.Translations = sb.Runtime.Translations
+	if sb.Runtime.ID != "" {
+		d.NotListening = sb.Runtime.NotListening // after the first inspection, only pollListener clears it
+	}
+
+	d.PortsVersion = sb.Runtime.PortsVersion
+	if isOutdated = d.report.predatesPorts(sb.Runtime); isOutdated {
+		d.Published = sb.Runtime.Published
+	} else if !slices.Equal(d.Published, sb.Runtime.Published) {
+		d.PortsVersion = d.report.asked
+	}
+
+	if d.Health == "" && f.mayPredatePause(sb, d.report) {
+		d.Health = healthPaused
+		isOutdated = true
+	}
+
+	return isOutdated
 }
 
 // aliasesOf returns the names that Docker gives a container on a network. Before Docker 25, the short ID and the host
