@@ -13,7 +13,7 @@ var (
 	// ownName matches inline code that looks like a setting or an environment variable. It covers the settings that link to no page.
 	ownName    = regexp.MustCompile(`^([a-z][a-z0-9]{8,}|DNET_[A-Z_]+)(?:$|=| = )`)
 	metricName = regexp.MustCompile(`^libnetwork_[a-z_]+$`)
-	makeTarget = regexp.MustCompile(`(?m)^(?:sudo )?make ([a-z-]+)`)
+	makeTarget = regexp.MustCompile(`(?m)^(?:sudo )?make (?:-C \S+ )?([a-z-]+)`)
 )
 
 // productText returns the source of the programs and their packaging, in lower case and without comment lines.
@@ -80,7 +80,7 @@ func TestNamesExist(t *testing.T) {
 		}
 	}
 	page := "`shutdownclean`, `shutdowndirty`, `DNET_HOST`, `DNET_GUEST=1`, " +
-		"`libnetwork_networks`, `libnetwork_nets`, `make deb`, `sudo make debs`"
+		"`libnetwork_networks`, `libnetwork_nets`, `make deb`, `make -C .. deb`, `sudo make debs`"
 	want := []string{"shutdowndirty", "DNET_GUEST", "libnetwork_nets", "sudo make debs"}
 	if got := n.unknown(page); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
