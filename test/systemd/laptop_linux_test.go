@@ -12,6 +12,9 @@ import (
 // clientTarball matches the client that scripts/long has built beside the deb.
 const clientTarball = "dnet-client_*_linux_*.tar"
 
+// installClient installs the client on a laptop, and puts the servers' package into the directory bin.
+const installClient = "make install-client deb"
+
 // makeStub stands in for make on a laptop, which has no Go. It provides what scripts/long has built.
 const makeStub = `#!/bin/sh -e
 if [ "$1" = -C ]; then cd "$2"; shift 2; fi

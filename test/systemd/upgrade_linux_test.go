@@ -89,9 +89,7 @@ func (c *cluster) changeRelease(t *testing.T, h *host, heading, variable string)
 		step.Text = strings.ReplaceAll(step.Text, "="+previousRelease, "="+version) // the package may be a build of any commit
 		c.typeOn(t, h, step)
 	}
-	if got := h.Run(t, "dnet version --format '{{.Daemon}}'"); got != version {
-		t.Fatalf("%s runs %s, want %s", h.name, got, version)
-	}
+	h.requireDaemon(t, variable)
 	h.Await(t, `dnet doctor | tee /run/doctor; grep -q '3 of 3 etcd members' /run/doctor; [ -z "$(grep ^warning /run/doctor | grep -v resolv-conf)" ]`)
 	// Only the supervisors of dnet run may be old.
 	h.Run(t, `[ -z "$(ls -l /proc/[0-9]*/exe 2>/dev/null | grep '/usr/libexec/dnet/.*(deleted)')" ]`)

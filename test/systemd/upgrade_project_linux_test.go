@@ -3,6 +3,8 @@ package systemd
 import (
 	"strings"
 	"testing"
+
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 const upgradedProject = `name: blog
@@ -50,7 +52,8 @@ func TestUpgradeWithProject(t *testing.T) {
 		ways = append(ways, way{address: h.address + ":8080"})
 	}
 	c.awaitMembers(t)
-	c.deployWithHistory(t)
+	blog := blogCheckout{cluster: c, try: first.try}
+	blog.deployWithHistory(t)
 
 	const databaseStart = "docker inspect --format '{{.State.StartedAt}}' blog-db-1"
 	started := first.Run(t, databaseStart)
@@ -66,20 +69,11 @@ func TestUpgradeWithProject(t *testing.T) {
 				first.Run(t, "dnet compose rollback")
 				c.requireMountedFile(t, "first")
 			}
-			c.deployMountedFile(t, h.name+" is upgraded")
+			blog.deployMountedFile(t, h.name+" is upgraded")
 		}
 		l.judgeLossless(t)
 	})
-	stage(t, "old data", func(t *testing.T) {
-		first.write(t, "compose.hosts", []byte(beforeMove))
-		defer first.write(t, "compose.hosts", []byte(afterMove))
-
-		c.requireNoRestart(t, func() {
-			if out, err := first.try("dnet compose up --yes"); err == nil || !strings.Contains(out, "--move-data db") {
-				t.Errorf("up must refuse to start the database on the copy that it has left:\n%s", out)
-			}
-		})
-	})
+	stage(t, "old data", blog.requireOldDataRefused)
 	stage(t, "update", func(t *testing.T) {
 		l := c.startLoad(t, ways)
 		first.pullNginx(t)
@@ -92,7 +86,7 @@ func TestUpgradeWithProject(t *testing.T) {
 			c.requireNoRestart(t, func() { c.changeRelease(t, h, "Roll back", "LIBNETWORK_PREVIOUS_DEB") })
 
 			c.requireNoRestart(t, func() { first.Run(t, "dnet compose up") })
-			c.deployMountedFile(t, h.name+" is downgraded")
+			blog.deployMountedFile(t, h.name+" is downgraded")
 		}
 		c.requireNoRestart(t, func() { first.Run(t, "dnet compose up") })
 		l.judgeLossless(t)
@@ -106,29 +100,61 @@ func TestUpgradeWithProject(t *testing.T) {
 	c.hosts[2].Run(t, "docker run --rm --network blog_default redis redis-cli -h db get greeting | grep -x hello-again")
 }
 
+// blogCheckout is a directory from which a client deploys upgradedProject.
+type blogCheckout struct {
+	*cluster
+	// try runs a script in that directory.
+	try func(script string) (string, error)
+	// settings has the lines of compose.hosts that come before the placement.
+	settings string
+}
+
+func (b blogCheckout) run(t *testing.T, script string) {
+	t.Helper()
+	_, err := b.try(script)
+	check(t, err)
+}
+
+func (b blogCheckout) write(t *testing.T, name, contents string) {
+	t.Helper()
+	b.run(t, "printf %s "+shellcmd.Word(contents)+" >"+name)
+}
+
 // deployWithHistory deploys upgradedProject, moves its database between two writes, and releases a change.
-func (c *cluster) deployWithHistory(t *testing.T) {
-	first := c.hosts[0]
-	first.write(t, "compose.yaml", []byte(upgradedProject))
-	first.write(t, "motd", []byte("first"))
+func (b blogCheckout) deployWithHistory(t *testing.T) {
+	b.write(t, "compose.yaml", upgradedProject)
+	b.write(t, "motd", "first")
 
-	first.write(t, "compose.hosts", []byte(beforeMove))
-	first.Run(t, "dnet compose up; dnet compose exec -T db redis-cli set greeting hello")
+	b.write(t, "compose.hosts", b.settings+beforeMove)
+	b.run(t, "dnet compose up; dnet compose exec -T db redis-cli set greeting hello")
 
-	first.write(t, "compose.hosts", []byte(afterMove))
-	first.Run(t, "dnet compose up --yes --move-data db; docker exec blog-db-1 redis-cli append greeting -again")
+	b.write(t, "compose.hosts", b.settings+afterMove)
+	b.run(t, "dnet compose up --yes --move-data db")
+	b.hosts[0].Run(t, "docker exec blog-db-1 redis-cli append greeting -again")
 
-	c.deployMountedFile(t, "second")
-	await(t, "the site", func() error { return blogServes(t, c.hosts, c.hosts) })
+	b.deployMountedFile(t, "second")
+	await(t, "the site", func() error { return blogServes(t, b.hosts, b.hosts) })
+}
+
+// requireOldDataRefused assigns the database to the host that it has left, which up must refuse.
+func (b blogCheckout) requireOldDataRefused(t *testing.T) {
+	b.write(t, "compose.hosts", b.settings+beforeMove)
+	defer b.write(t, "compose.hosts", b.settings+afterMove)
+
+	b.requireNoRestart(t, func() {
+		if out, err := b.try("dnet compose up --yes"); err == nil || !strings.Contains(out, "--move-data db") {
+			t.Errorf("up must refuse to start the database on the copy that it has left:\n%s", out)
+		}
+	})
 }
 
 // deployMountedFile deploys new contents of the project's mounted file, and checks that each replica sees them.
-func (c *cluster) deployMountedFile(t *testing.T, contents string) {
+func (b blogCheckout) deployMountedFile(t *testing.T, contents string) {
 	t.Helper()
 
-	c.hosts[0].write(t, "motd", []byte(contents))
-	c.hosts[0].Run(t, "dnet compose up")
-	c.requireMountedFile(t, contents)
+	b.write(t, "motd", contents)
+	b.run(t, "dnet compose up")
+	b.requireMountedFile(t, contents)
 }
 
 func (c *cluster) requireMountedFile(t *testing.T, contents string) {
