@@ -5,8 +5,6 @@ services:
 
   web:
     command: flask run --debug --host 0.0.0.0 --port 8000
-    environment:
-      UPLOADS: /uploads
     volumes: ["./app:/app:ro"]
 
 secrets:

@@ -1,10 +1,5 @@
-# Production and staging, each on one server.
+# Production and staging.
 services:
-  web:
-    environment:
-      UPLOADS: /uploads
-    volumes: ["uploads:/uploads"]
-
   # Writes a tar archive of the database and the uploads to standard output. The profile keeps "up" from starting it.
   backup:
     image: postgres:17
@@ -20,9 +15,6 @@ services:
         tar -c notes.dump uploads
     secrets: [db_password]
     volumes: ["uploads:/uploads:ro"]
-
-volumes:
-  uploads:
 
 secrets:
   db_password: !override

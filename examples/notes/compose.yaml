@@ -7,18 +7,26 @@ services:
     volumes:
       - ./nginx.conf:/etc/nginx/conf.d/default.conf
       - ./static:/srv/static:ro
-    depends_on: [web]
+    depends_on: [web, uploads]
 
   web:
     build: app
     restart: always
     secrets: [db_password]
-    healthcheck:
+    healthcheck: &http-check
       test: wget -q -O - http://127.0.0.1:8000/health
       interval: 5s
       start_period: 1m
     depends_on:
       migrate: {condition: service_completed_successfully}
+
+  # A volume is on one host. Only this service has the uploads, so that web can run on several hosts.
+  uploads:
+    build: app
+    command: gunicorn --bind 0.0.0.0:8000 --threads 4 uploads:app
+    restart: always
+    volumes: ["uploads:/uploads"]
+    healthcheck: *http-check
 
   migrate:
     build: app
@@ -42,6 +50,7 @@ services:
 
 volumes:
   data:
+  uploads:
 
 secrets:
   db_password:

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -18,8 +19,9 @@ import (
 )
 
 const (
-	siteName = "shop.example.com"
-	wikiName = "wiki.example.com"
+	siteName  = "shop.example.com"
+	notesName = "notes.example.com"
+	wikiName  = "wiki.example.com"
 	// caName is the host name of the proxies' default CA. The LAN's DNS server points it at Pebble, so that the guide's
 	// commands work unchanged.
 	caName = "acme-v02.api.letsencrypt.org"
@@ -42,7 +44,7 @@ func newAuthority(t *testing.T, client reader) *authority {
 	a := &authority{home: client.home}
 	a.point(t, outsideAnswer)
 	serveNames(t, func(name string) string {
-		if strings.EqualFold(name, siteName+".") || strings.EqualFold(name, wikiName+".") {
+		if slices.Contains([]string{siteName + ".", notesName + ".", wikiName + "."}, strings.ToLower(name)) {
 			return *a.site.Load()
 		}
 		return outsideAnswer
@@ -80,7 +82,7 @@ func (a *authority) file(name string) string { return filepath.Join(a.home, name
 // point makes the sites' names resolve to an address, for both the CA and the client.
 func (a *authority) point(t *testing.T, address string) {
 	a.site.Store(&address)
-	config := fmt.Appendf(nil, "cacert = root.crt\nresolve = %s:443:%s\nresolve = %s:443:%[2]s\n", siteName, address, wikiName)
+	config := fmt.Appendf(nil, "cacert = root.crt\nresolve = %s:443:%s\n", siteName, address)
 	check(t, os.WriteFile(a.file(".curlrc"), config, 0o600))
 }
 

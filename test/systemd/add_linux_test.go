@@ -56,17 +56,18 @@ func (c *cluster) processes(t *testing.T) (pids string) {
 	return pids
 }
 
-// TestReadmeOnServers runs the README's commands on a laptop, from a checkout to a running project.
-func TestReadmeOnServers(t *testing.T) {
+// TestAddServers sets up three servers with one command on a laptop, and deploys a project to them.
+func TestAddServers(t *testing.T) {
+	const (
+		add    = "dnet --host ssh://host1 cluster add --package bin host2 deploy@host3"
+		deploy = `printf '%s\n' 'project: directory /srv/blog' 'host1 proxy web db' 'host2 proxy web' 'deploy@host3 proxy web' >compose.hosts
+			dnet compose up`
+	)
+
 	c := newServers(t)
 	own := c.newLaptop(t, 5)
 	c.stripServers(t)
-	install, add := readmeSetup(t)
-	deploy := readmeBlock(t, "printf")
-	if all := install + add + deploy; 1+strings.Count(all, "\n")+strings.Count(all, "&&") > 5 {
-		t.Errorf("with the clone, these are more than five commands:\n%s", all)
-	}
-	own.run(t, install)
+	own.run(t, installClient)
 	own.run(t, `mkdir blog; echo '{services: {
 		db: {image: redis}, proxy: {image: nginx}, web: {image: nginx, ports: ["8080:80"]}}}' >blog/compose.yaml`)
 	c.hosts[1].Run(t, "docker run -d --name old redis")
@@ -89,7 +90,7 @@ func TestReadmeOnServers(t *testing.T) {
 		c.hosts[1].Run(t, "test ! -e /usr/bin/dnet")
 	})
 	stage(t, "add", func(t *testing.T) {
-		out := own.addHostsAsInReadme(t)
+		out := own.confirm(t, ".", add)
 		if !strings.Contains(out, "3 hosts, and its tunnels carry traffic") || strings.Contains(out, "warning") {
 			t.Error("want working tunnels, and no warning")
 		}

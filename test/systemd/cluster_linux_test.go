@@ -19,6 +19,8 @@ func TestMain(m *testing.M) { kerneltest.Main(m) }
 type cluster struct {
 	hosts  []*host
 	typist pages.Typist
+	// sshFiles has the hosts' keys and settings, once installSSH has run.
+	sshFiles map[string]string
 }
 
 // newLAN creates the bridge of the hosts, and returns their base root.

@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"errors"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -14,26 +15,34 @@ import (
 // sshWrapper runs the copy of this machine's ssh.
 const sshWrapper = "#!/bin/sh\nLD_LIBRARY_PATH=/opt/ssh exec /opt/ssh/ssh \"$@\"\n"
 
-// installSSH lets root log in from each host to the others. It copies this machine's SSH programs, with all their libraries
-// except glibc.
+// startPage moves a project that plain Compose runs on host1.
+const startPage = "docs/guides/move-compose.md"
+
+// installSSH lets root log in from each host to the others.
 func (c *cluster) installSSH(t *testing.T) {
+	c.sshFiles = testhost.SSHFiles(t, "/usr/sbin:/usr/bin")
+	for _, h := range c.hosts {
+		h.installSSH(t, c.sshFiles)
+	}
+}
+
+// installSSH copies this machine's SSH programs, with all their libraries except glibc, and writes the files of /etc/ssh.
+func (h *host) installSSH(t *testing.T, files map[string]string) {
 	const copyPrograms = `programs="$(command -v ssh) $(command -v sshd)"
 		cp $programs $(ldd $programs | grep -o '=> /[^ ]*' | cut -c 4- | grep -vE '/lib(c|m|resolv|pthread|dl)\.so' | sort -u) "$0"`
-	files := testhost.SSHFiles(t, "/usr/sbin:/usr/bin")
-	for _, h := range c.hosts {
-		h.Run(t, "mkdir -p /opt/ssh /etc/ssh; useradd --system sshd")
-		if out, err := exec.Command("sh", "-ec", copyPrograms, h.file("/opt/ssh")).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-		for name, text := range files {
-			h.write(t, "/etc/ssh/"+name, []byte(text))
-		}
-		h.write(t, "/usr/bin/ssh", []byte(sshWrapper))
-		h.write(t, "/etc/systemd/system/sshd.service", []byte("[Service]\nEnvironment=LD_LIBRARY_PATH=/opt/ssh\nRuntimeDirectory=sshd\n"+
-			"ExecStart=/opt/ssh/sshd -D -e\n[Install]\nWantedBy=multi-user.target\n"))
-		h.Run(t, "chmod 755 /usr/bin/ssh; chmod 600 /etc/ssh/key; systemctl enable --now sshd")
-		h.Await(t, "ssh "+h.name+" true")
+
+	h.Run(t, "mkdir -p /opt/ssh /etc/ssh; useradd --system sshd")
+	if out, err := exec.Command("sh", "-ec", copyPrograms, h.file("/opt/ssh")).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
 	}
+	for name, text := range files {
+		h.write(t, "/etc/ssh/"+name, []byte(text))
+	}
+	h.write(t, "/usr/bin/ssh", []byte(sshWrapper))
+	h.write(t, "/etc/systemd/system/sshd.service", []byte("[Service]\nEnvironment=LD_LIBRARY_PATH=/opt/ssh\nRuntimeDirectory=sshd\n"+
+		"ExecStart=/opt/ssh/sshd -D -e\n[Install]\nWantedBy=multi-user.target\n"))
+	h.Run(t, "chmod 755 /usr/bin/ssh; chmod 600 /etc/ssh/key; systemctl enable --now sshd")
+	h.Await(t, "ssh "+h.name+" true")
 }
 
 // TestMoveCompose runs the commands of docs/guides/move-compose.md, with updates under load, a broken image and a power cut.
@@ -41,18 +50,14 @@ func TestMoveCompose(t *testing.T) {
 	c := newCluster(t, "LIBNETWORK_DEB", "docker", "docker", "docker")
 	c.installSSH(t)
 	first := c.hosts[0]
-	first.Run(t, "mkdir /images/redis/data")
+	first.Run(t, "mkdir bin /images/redis/data")
+	copyFiles(t, os.Getenv("LIBNETWORK_DEB"), first.file("bin"))
 	first.pull(t, "redis", `CMD ["redis-server", "--protected-mode", "no", "--dir", "/data"]`, "SIGTERM")
-	c.follow(t, "Install")
-	c.follow(t, "Create the cluster")
 	r := newReader(t, c)
-	follow := func(t *testing.T, sections ...string) string {
-		return r.typist.Follow(t, lesson{"docs/guides/move-compose.md", sections}.steps(t))
-	}
 	for _, h := range c.hosts {
 		h.Run(t, "systemd-run -p StandardOutput=append:/root/databases docker events --filter event=create --filter label=com.docker.compose.service=db")
 	}
-	follow(t, "If you already have a cluster", "The application today", "Move it")
+	r.followPage(t, startPage, "Create the cluster", "The application today", "Move it")
 	var ways []way
 	for _, h := range c.hosts {
 		ways = append(ways, way{address: h.address + ":8080"})
@@ -64,7 +69,7 @@ func TestMoveCompose(t *testing.T) {
 			for _, h := range c.hosts {
 				h.pullNginx(t)
 			}
-			if out := follow(t, "Rolling updates"); !strings.Contains(out, "changed: host1, host2, host3;") {
+			if out := first.Run(t, "dnet compose up"); !strings.Contains(out, "changed: host1, host2, host3;") {
 				t.Error("not all hosts were updated")
 			}
 		}
@@ -83,7 +88,7 @@ func TestMoveCompose(t *testing.T) {
 		for _, h := range c.hosts {
 			h.pullNginx(t)
 		}
-		follow(t, "Rolling updates")
+		first.Run(t, "dnet compose up")
 		l.judgeLossless(t)
 	})
 	stage(t, "one database", func(t *testing.T) {
@@ -102,7 +107,18 @@ func TestMoveCompose(t *testing.T) {
 		c.hosts[2].Await(t, `docker exec blog-web-1 true; test "$(docker ps --all --format '{{.Names}}')" = blog-web-1`)
 		await(t, "the site with host3", func() error { return blogServes(t, c.hosts, c.hosts) })
 	})
-	follow(t, "Go back")
+	stage(t, "go back with moved data", func(t *testing.T) {
+		c.awaitMembers(t)
+		first.Run(t, `sed -i 's/^host2 web$/& db/' compose.hosts; dnet compose up --move-data db
+			dnet compose exec -T db redis-cli set written-on host2`)
+
+		for _, step := range (lesson{startPage, []string{"Go back"}}).steps(t) {
+			r.do(t, step)
+			if strings.HasPrefix(step.Text, "docker compose up") {
+				first.Await(t, "docker exec blog-db-1 redis-cli get written-on | grep -x host2")
+			}
+		}
+	})
 }
 
 // judgeLossless is like judge, but allows no refused connection, because dnet compose withdraws a backend before Docker

@@ -24,16 +24,16 @@ const (
 	onSocket      = "docker -H unix://" + clusterSocket + " "
 )
 
-// site is a cluster of three Docker hosts, ready for the HTTPS guide.
+// site is a cluster of three Docker hosts, ready for the HTTPS guide's recipe for Traefik.
 type site struct {
 	reader
 	ca *authority
 }
 
-func newSite(t *testing.T, address string) site {
+func newSite(t *testing.T) site {
 	s := site{reader: newReader(t, newCluster(t, "LIBNETWORK_DEB", "docker", "docker", "docker"))}
 	s.ca = newAuthority(t, s.reader)
-	s.ca.point(t, address)
+	s.ca.point(t, s.hosts[0].address)
 	s.installSSH(t)
 	s.follow(t, "Install")
 	s.follow(t, "Create the cluster")
@@ -158,7 +158,7 @@ func (s site) awaitScraped(t *testing.T, places ...string) {
 // the cluster.
 func TestTraefik(t *testing.T) {
 	const onSecond, onThird = "host2;flat;9100", "host3;metrics;9100"
-	s := newSite(t, "192.0.2.1")
+	s := newSite(t)
 	first, second, third := s.hosts[0], s.hosts[1], s.hosts[2]
 	s.ca.pullTool(t, first, "traefik", `ENTRYPOINT ["traefik"]`)
 	s.followPage(t, httpsGuide, "Traefik")
@@ -245,44 +245,4 @@ func (s site) update(t *testing.T, command string, hosts ...*host) int64 {
 			s.awaitRouted(t, hosts...)
 		}
 	})
-}
-
-// TestCaddy runs the commands of the HTTPS guide's recipe for Caddy, and adds its second project.
-func TestCaddy(t *testing.T) {
-	s := newSite(t, "192.0.2.100")
-	for _, h := range s.hosts[:2] {
-		s.ca.pullTool(t, h, "caddy", `CMD ["env", "XDG_DATA_HOME=/data", "XDG_CONFIG_HOME=/config", "caddy", "run", "--config", "/etc/caddy/Caddyfile"]`)
-	}
-	s.followPage(t, httpsGuide, "Caddy")
-	if issued := s.ca.issued.Load(); issued != 2 {
-		t.Errorf("the CA has issued %d certificates, want one for each Caddy", issued)
-	}
-
-	first, second := s.hosts[0], s.hosts[1]
-	second.powerOn(t)
-	second.Await(t, "dnet service ls --balanced | grep 'caddy.* 2/2 '")
-	s.awaitMembers(t)
-	s.followPage(t, httpsGuide, "Two projects behind one proxy")
-	s.requireServedBy(t, siteName, "site-web")
-	s.requireServedBy(t, wikiName, "wiki-pages")
-
-	first.Run(t, "cd wiki; dnet compose up --force-recreate")
-	s.requireServedBy(t, wikiName, "wiki-pages")
-}
-
-// requireServedBy checks that only containers with a given name answer the requests for a site.
-func (s site) requireServedBy(t *testing.T, domain, container string) {
-	t.Helper()
-
-	var ids []string
-	for _, h := range s.hosts {
-		ids = append(ids, strings.Fields(h.Run(t, "docker ps --quiet --filter name="+container))...)
-	}
-
-	for range 10 {
-		answer, err := s.run("client", "curl -fsS --max-time 20 https://"+domain)
-		if err != nil || !slices.Contains(ids, strings.TrimSpace(answer)) {
-			t.Fatalf("%s answers %q (%v), want one of %s", domain, answer, err, ids)
-		}
-	}
 }

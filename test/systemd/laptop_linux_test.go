@@ -105,20 +105,11 @@ func (l laptop) run(t *testing.T, script string) string {
 	return out
 }
 
-// readmeSetup returns the README's command that installs the client, and the one that creates the cluster.
-func readmeSetup(t *testing.T) (install, add string) {
+// confirm runs a command in a directory on a terminal, answers its question with yes, and returns its output.
+func (l laptop) confirm(t *testing.T, directory, command string) string {
 	t.Helper()
-	install, add, _ = strings.Cut(readmeBlock(t, "make install-client"), "\n")
-
-	return install + "\n", add
-}
-
-// addHostsAsInReadme runs the README's dnet cluster add on a terminal, confirms its plan, and returns its output.
-func (l laptop) addHostsAsInReadme(t *testing.T) string {
-	t.Helper()
-	_, add := readmeSetup(t)
-	out := l.run(t, "echo y | script --quiet --return --command "+shellcmd.Word(add)+" /dev/null")
-	t.Log(out)
+	out := l.run(t, "cd "+directory+"; echo y | TERM=dumb script --quiet --return --command "+shellcmd.Word(command)+" /dev/null")
+	t.Logf("client$ %s\n%s", strings.TrimSpace(command), out)
 
 	return out
 }

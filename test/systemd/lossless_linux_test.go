@@ -221,7 +221,7 @@ func (p plannedChanges) underLoad(t *testing.T, name string, servers []server, r
 }
 
 func newPlannedChanges(t *testing.T) plannedChanges {
-	p := plannedChanges{site: newSite(t, "192.0.2.1")}
+	p := plannedChanges{site: newSite(t)}
 	first := p.hosts[0]
 	p.ca.pullTool(t, first, "traefik", `ENTRYPOINT ["traefik"]`)
 	for _, h := range p.hosts {

@@ -39,14 +39,13 @@ func lessons() []lesson {
 		{"docs/guides/dnet-run.md", []string{"Step by step"}},
 		{"docs/guides/migration.md", nil},
 		{"docs/guides/clusters.md", []string{"Create a cluster", "Remove a host", "Join from a script"}},
-		{startPage, []string{"If you already have a cluster", "The application today", "Move it", "Rolling updates", "Go back"}},
+		{startPage, []string{"If you already have a cluster", "The application today", "Move it", "Go back"}},
 		{"docs/guides/clusters.md", []string{"Dissolve a cluster"}},
 		{compose, []string{"Connect Docker", "Create the cluster", "Start the application", "Check it", "Restrict access", "Update nginx"}},
 		{"docs/guides/access.md", nil},
 		{"docs/operations/troubleshooting.md", []string{"Read the log"}},
 		{"docs/operations/monitoring.md", []string{"Alerts"}},
 		{"docs/operations/backup.md", []string{"Back up"}},
-		{"docs/operations/maintenance.md", nil},
 		{compose, []string{"Upgrade dnet", "Remove everything"}},
 	}
 }

@@ -1,127 +1,184 @@
 package systemd
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/docker/libnetwork/internal/util/shellcmd"
+	"github.com/docker/libnetwork/test/fixture/pages"
 )
 
-const (
-	examplePage = "examples/notes/README.md"
-	// exampleDirectory is where the example is in the reader's clone.
-	exampleDirectory = "libnetwork/examples/notes"
-	// busyPause is much shorter than the restart of a container, so that an outage cannot fall between two requests.
-	busyPause = 100 * time.Millisecond
-)
+// busyPause is much shorter than the restart of a container, so that an outage cannot fall between two requests.
+const busyPause = 100 * time.Millisecond
 
-// TestApplicationOnOneServer types the example's page on a laptop without root, for a server that has only Docker, sshd
-// and a sudo login. Clients add notes and uploads from the first deployment on. No request may fail, and nothing that
-// the application has acknowledged may be lost.
+// TestApplicationOnOneServer follows the guides on a laptop without root, for a server that has only Docker, sshd and a
+// sudo login. Clients add notes and uploads from the first deployment on. No request may fail, and nothing that the
+// application has acknowledged may be lost.
 func TestApplicationOnOneServer(t *testing.T) {
 	r := newOneServerReader(t)
 	own, server := r.laptops["client"], r.hosts[0]
 
-	stage(t, "deploy", func(t *testing.T) {
-		commands := 0
-		for _, step := range (lesson{examplePage, []string{"Deploy it"}}).steps(t) {
-			commands += 1 + strings.Count(step.Text, "&&")
-			r.do(t, step)
-		}
-		if commands > 4 {
-			t.Errorf("the page takes %d commands after the clone, want at most 4", commands)
-		}
-	})
-
+	stage(t, "deploy", func(t *testing.T) { r.followPage(t, applicationPage) })
 	started := server.Run(t, databaseStartTime)
-	notes := startWriter(t, busyPause, func(_ int, note string) error { return postNote(server, note) })
-	uploads := startWriter(t, busyPause, func(_ int, name string) error { return postUpload(server, name) })
-	followUnderLoad := func(t *testing.T, sections ...string) {
-		t.Helper()
-		r.followPage(t, examplePage, sections...)
-		for _, writer := range []*noteWriter{notes, uploads} {
-			writer.awaitSuccess(t)
-			if _, failures := writer.results(); len(failures) > 0 {
-				t.Fatalf("requests have failed:\n%v", errors.Join(failures...))
-			}
-		}
-	}
+	r.notes = startWriter(t, busyPause, func(note string) error { return postNote(server, note) })
+	r.uploads = startWriter(t, busyPause, func(name string) error { return postUpload(server, name) })
 
-	stage(t, "release", func(t *testing.T) {
-		followUnderLoad(t, "Develop", "Release a change")
+	stage(t, "update", func(t *testing.T) {
+		r.followUnderLoad(t, updatePage, "Update", "Roll back", "Edit the configuration")
 		server.requireOutput(t, "docker inspect --format '{{index .Config.Cmd 0}}' "+findContainers("web"), "gunicorn")
+		server.requireOutput(t, queryNotes+"'SELECT max(name) FROM migrations'", "002_author.sql")
 	})
-	stage(t, "edit the configuration", func(t *testing.T) { followUnderLoad(t, "Edit the configuration") })
 	stage(t, "bad release", func(t *testing.T) {
 		describeWeb := "docker inspect --format '{{.Image}} {{.State.Health.Status}}' " + findContainers("web")
 		before := server.Run(t, describeWeb)
 
-		followUnderLoad(t, "Survive a bad release")
-		server.requireOutput(t, describeWeb, before)
+		for _, step := range (lesson{failurePage, nil}).steps(t) {
+			r.do(t, step)
+			if strings.Contains(step.Text, "# fails") {
+				server.requireOutput(t, describeWeb, before)
+			}
+		}
+		r.requireNoFailure(t)
 	})
 	stage(t, "upgrade dnet", func(t *testing.T) {
-		const daemonVersion = "dnet version --format '{{.Daemon}}'"
-		server.requireOutput(t, daemonVersion, versionOf(t, "LIBNETWORK_DEB"))
+		server.requireDaemon(t, "LIBNETWORK_DEB")
 
 		copyFiles(t, os.Getenv("LIBNETWORK_NEXT_DEB"), own.host.file("/srv"))
-		followUnderLoad(t, "Upgrade dnet")
-		server.requireOutput(t, daemonVersion, versionOf(t, "LIBNETWORK_NEXT_DEB"))
+		r.followUnderLoad(t, updatePage, "Upgrade dnet")
+		server.requireDaemon(t, "LIBNETWORK_NEXT_DEB")
 	})
-	stage(t, "add staging", func(t *testing.T) {
-		followUnderLoad(t, "Add staging")
-
-		staging := "http://" + server.address + ":8080/"
-		own.run(t, "echo draft >draft; curl -fsS -d text=draft "+staging+"; curl -fsS -F file=@draft "+staging+"uploads")
-		own.host.requireOutput(t, "curl -fsS "+staging+" | grep '^<p>'", "<p>draft</p>\n"+`<p><a href="/uploads/draft">draft</a></p>`)
-		if page := own.run(t, "curl -fsS http://"+server.address); strings.Contains(page, "draft") {
-			t.Errorf("production has staging's data:\n%s", page)
-		}
+	stage(t, "staging", r.addStaging)
+	stage(t, "CI", func(t *testing.T) {
+		r.followPage(t, ciPage)
+		r.runWorkflow(t)
+		r.requireNoFailure(t)
+		r.requireTitle(t, "Shared notes", server)
 	})
 	stage(t, "back up", func(t *testing.T) {
-		names, _ := uploads.results()
-		followUnderLoad(t, "Back up")
+		names, _ := r.uploads.results()
+		r.followUnderLoad(t, statefulPage, "Back up the data")
 
-		own.run(t, "tar -xf notes.tar; test $(head -c 5 notes.dump) = PGDMP")
+		own.run(t, "tar -xf notes.tar")
 		requireUploads(t, own, "file://"+own.home()+"/uploads", names)
 	})
 
-	names, _ := uploads.results()
+	r.notes.stop()
+	r.uploads.stop()
+	names, _ := r.uploads.results()
 	t.Logf("%d uploads were acknowledged", len(names))
 	requireUploads(t, own, "http://"+server.address+"/uploads", names)
-	requireAllNotes(t, notes, server)
+	requireAllNotes(t, r.notes, server)
 	server.requireOutput(t, databaseStartTime, started)
+
+	stage(t, "remove everything", func(t *testing.T) {
+		r.removeEverything(t, r.hosts, "Remove staging", "Remove the project")
+		server.requireOutput(t, "docker volume ls --quiet --filter name=notes", "")
+	})
 }
 
-// newOneServerReader starts a server with a sudo login, and a laptop with a clone that has the example.
-func newOneServerReader(t *testing.T) reader {
-	r := newReader(t, newCluster(t, "LIBNETWORK_DEB", "docker"))
+// oneServerReader is a reader with one server, and the clients of the example there.
+type oneServerReader struct {
+	reader
+	notes, uploads *noteWriter
+}
+
+// newOneServerReader starts a server, the reader's laptop, and a colleague's laptop that has only the client.
+func newOneServerReader(t *testing.T) *oneServerReader {
+	c := newCluster(t, "LIBNETWORK_DEB", "docker")
 	if os.Getenv("LIBNETWORK_NEXT_DEB") == "" {
 		t.Fatal("LIBNETWORK_NEXT_DEB must name a deb with a higher version; see scripts/long-part")
 	}
+	c.installSSH(t)
+	c.hosts[0].pullExampleImages(t, "nginx python postgres")
 
-	server := r.hosts[0]
-	r.installSSH(t)
-	server.Run(t, "rm libnetwork-dnet_test.deb; "+addSudoLogin)
-	server.pullExampleImages(t, "nginx python postgres")
-	own := r.newLaptop(t, 5)
-	r.stripServers(t)
+	r := newExampleReader(t, c)
+	r.addLaptop(t, "client2", 6).run(t, installClient)
 
-	copyFiles(t, "../../examples/notes", own.host.file("/srv"))
-	own.run(t, `git config --global user.name Reader
-		git config --global user.email reader@example.com
-		mkdir -p origin/examples
-		cp -R /srv/notes origin/examples
-		echo /bin/ >origin/.gitignore
-		git -C origin init
-		git -C origin add .
-		git -C origin commit -m 'Add the example'
-		git clone origin libnetwork`)
-	r.laptops["client"] = own
-	r.directories["client"] = exampleDirectory
+	return &oneServerReader{reader: r}
+}
 
-	return r
+func (r *oneServerReader) followUnderLoad(t *testing.T, page string, sections ...string) {
+	t.Helper()
+	r.followPage(t, page, sections...)
+	r.requireNoFailure(t)
+}
+
+// requireNoFailure waits for some more requests, and ends the test if any request has ever failed.
+func (r *oneServerReader) requireNoFailure(t *testing.T) {
+	t.Helper()
+
+	for _, writer := range []*noteWriter{r.notes, r.uploads} {
+		writer.awaitSuccess(t)
+		if _, failures := writer.results(); len(failures) > 0 {
+			t.Fatalf("requests have failed:\n%v", errors.Join(failures...))
+		}
+	}
+}
+
+// addStaging follows the guide, and checks that staging and production share no data.
+func (r *oneServerReader) addStaging(t *testing.T) {
+	r.followUnderLoad(t, stagingPage)
+
+	own := r.laptops["client"]
+	production, staging := "http://"+r.hosts[0].address+"/", "http://"+r.hosts[0].address+":8080/"
+	own.run(t, "echo draft >draft; curl -fsS -d text=draft "+staging+"; curl -fsS -F file=@draft "+staging+"uploads")
+
+	own.host.requireOutput(t, "curl -fsS "+staging+"{,uploads} | grep '^<p>'", "<p>draft</p>\n"+`<p><a href="/uploads/draft">draft</a></p>`)
+	if page := own.run(t, "curl -fsS "+production+"{,uploads}"); strings.Contains(page, "draft") {
+		t.Errorf("production has staging's data:\n%s", page)
+	}
+}
+
+// runWorkflow runs the steps of the guide's workflow as a new user of the colleague's machine, which then no longer
+// knows the servers' names. It compares what the last step prints.
+func (r *oneServerReader) runWorkflow(t *testing.T) {
+	var workflow struct {
+		Defaults struct{ Run map[string]string }
+		Jobs     map[string]struct {
+			Steps []struct {
+				Run string
+				Env map[string]string
+			}
+		}
+	}
+	check(t, yaml.Unmarshal([]byte(findBlock(t, ciPage, "name: deploy")), &workflow))
+
+	own := r.laptops["client"]
+	settings := map[string]string{
+		"${{ vars.CLIENT_URL }}":  forge + "client.tar",
+		"${{ vars.SSH_CONFIG }}":  findBlock(t, ciPage, "Host host1"),
+		"${{ vars.KNOWN_HOSTS }}": own.run(t, "cat .ssh/known_hosts"),
+		"${{ secrets.SSH_KEY }}":  own.run(t, "cat .ssh/id_ed25519"),
+		"${{ secrets.ENV_FILE }}": own.run(t, "cat "+exampleDirectory+"/.env.production"),
+	}
+
+	r.serveForge(t)
+	machine := r.laptops["client2"].host
+	machine.Run(t, "sed -i '/^192/d' /etc/hosts")
+	runner := machine.addUser(t, "runner")
+	runner.run(t, "git clone "+forge+"libnetwork.git work") // stands in for actions/checkout
+
+	var printed string
+	for _, step := range workflow.Jobs["deploy"].Steps {
+		script := "cd work/" + workflow.Defaults.Run["working-directory"] + "\n"
+		for name, value := range step.Env {
+			script += fmt.Sprintf("export %s=%s\n", name, shellcmd.Word(cmp.Or(settings[value], value)))
+		}
+		printed = runner.run(t, script+step.Run)
+	}
+
+	t.Log(printed)
+	if shown := findBlock(t, ciPage, "..."); !pages.Matches(shown, printed) {
+		t.Errorf("the guide shows another output of the job:\n%s", shown)
+	}
 }
 
 // findContainers returns a shell word that expands to all production containers of a service.

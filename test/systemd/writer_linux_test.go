@@ -20,31 +20,38 @@ const writePause = 500 * time.Millisecond
 
 // noteWriter is a client that keeps adding numbered notes to the example application, each on a new connection.
 type noteWriter struct {
+	// stop ends the writes before the test ends, and waits for the last one.
+	stop func()
+
 	mu           sync.Mutex
 	acknowledged []string
 	failures     []error
 }
 
-// startNoteWriter writes through each of the hosts in turn, until the test ends.
-func startNoteWriter(t *testing.T, hosts ...*host) *noteWriter {
-	return startWriter(t, writePause, func(number int, note string) error { return postNote(hosts[number%len(hosts)], note) })
+// startNoteWriter writes through a host, until the test ends.
+func startNoteWriter(t *testing.T, h *host) *noteWriter {
+	return startWriter(t, writePause, func(note string) error { return postNote(h, note) })
 }
 
 // startWriter sends each note with post, until the test ends.
-func startWriter(t *testing.T, pause time.Duration, post func(number int, note string) error) *noteWriter {
-	w := &noteWriter{}
-
+func startWriter(t *testing.T, pause time.Duration, post func(note string) error) *noteWriter {
+	ctx, cancel := context.WithCancel(t.Context())
 	var group sync.WaitGroup
-	group.Go(func() { w.writeNotes(t.Context(), pause, post) })
-	t.Cleanup(group.Wait)
+	w := &noteWriter{stop: func() {
+		cancel()
+		group.Wait()
+	}}
+
+	group.Go(func() { w.writeNotes(ctx, pause, post) })
+	t.Cleanup(w.stop)
 
 	return w
 }
 
-func (w *noteWriter) writeNotes(ctx context.Context, pause time.Duration, post func(number int, note string) error) {
+func (w *noteWriter) writeNotes(ctx context.Context, pause time.Duration, post func(note string) error) {
 	for number := 0; backoff.Sleep(ctx, pause) == nil; number++ {
 		note := fmt.Sprint("note-", number)
-		err := post(number, note)
+		err := post(note)
 
 		w.mu.Lock()
 		if err == nil {
