@@ -20,7 +20,8 @@ const (
 type failoverSite struct{ reader }
 
 // TestFailover types the guide. It then cuts each host's power while that host has PostgreSQL's primary, cuts the primary off, and
-// updates PostgreSQL. All clients must recover each time, and no acknowledged row may be lost. It logs the times without service.
+// updates PostgreSQL. Last, a host returns too late for its standby, and is then replaced.
+// All clients must recover each time, and no acknowledged row may be lost. It logs the times without service.
 func TestFailover(t *testing.T) {
 	s := newFailoverSite(t)
 
@@ -68,22 +69,62 @@ func TestFailover(t *testing.T) {
 			h.requireOutput(t, inPostgres+"cat /version", "17.7")
 		}
 	})
+
+	stage(t, "a host returns after hours", s.returnLate)
+	stage(t, "a host is replaced", s.replaceHost)
 }
 
-// newFailoverSite returns a cluster whose first host has the example, and the images to build it.
+// returnLate keeps the third host off until the primary has dropped the WAL that its standby needs. Patroni's limit for an
+// absent member's replication slot is lowered to zero, which stands in for the hours.
+func (s failoverSite) returnLate(t *testing.T) {
+	primary, absent := s.hosts[0], s.hosts[2]
+	s.makePrimary(t, primary)
+	primary.Run(t, inPostgres+"patronictl edit-config --force --set member_slots_ttl=0")
+
+	s.observe(t, s.hostsExcept(absent), func() {
+		absent.cutPower(t)
+		primary.Await(t, inPostgres+`psql -Atc 'SELECT slot_name FROM pg_replication_slots' | xargs | grep -x postgres_host2`)
+		primary.Run(t, `for segment in $(seq 12); do `+inPostgres+`psql -c 'CREATE TABLE filler ()' -c 'DROP TABLE filler' -c 'SELECT pg_switch_wal()'; done
+			`+inPostgres+`psql -c CHECKPOINT -c CHECKPOINT`)
+
+		absent.powerOn(t)
+		absent.Await(t, "docker logs failover-postgres-1 >/run/state 2>&1; grep 'has already been removed' /run/state")
+		primary.Await(t, inPostgres+"patronictl list | grep 'postgres-host3.* running'")
+
+		s.followPage(t, failoverPage, "When the host returns")
+		s.awaitRedundancy(t)
+	})
+}
+
+// replaceHost puts a new server with an empty disk in the place of the third host. The site must then survive the loss of
+// its primary, which needs the new members of etcd and Sentinel for quorum.
+func (s failoverSite) replaceHost(t *testing.T) {
+	replaced := s.hosts[2]
+	s.observe(t, s.hostsExcept(replaced), func() { replaced.cutPower(t) })
+
+	replaced.wipe(t)
+	replaced.powerOn(t)
+	replaced.Run(t, "systemctl is-system-running --wait; "+addSudoLogin)
+	replaced.installSSH(t, s.sshFiles)
+
+	s.observe(t, s.hostsExcept(replaced), func() {
+		s.followPage(t, failoverPage, "Replace a host")
+		s.awaitRedundancy(t)
+	})
+	s.observe(t, s.hosts[1:2], func() { s.hosts[0].cutPower(t) })
+}
+
+// newFailoverSite returns a cluster whose first host has the images to build the example, and a laptop with the example.
 func newFailoverSite(t *testing.T) failoverSite {
 	c := newCluster(t, "LIBNETWORK_DEB", "docker", "docker", "docker")
 	c.installSSH(t)
-	c.follow(t, "Install")
-	c.follow(t, "Create the cluster")
-	for _, h := range c.hosts {
-		h.Run(t, "dnet setup docker --restart")
-	}
-
 	c.hosts[0].pullExampleImages(t, "python debian patroni redis haproxy")
-	copyFiles(t, "../../examples/failover", c.hosts[0].file("/srv"))
 
-	s := failoverSite{newReader(t, c)}
+	s := failoverSite{newExampleReader(t, c)}
+	s.directories["client"] = "libnetwork/examples/failover"
+	s.runInExample(t, `make -C ../.. install-client deb
+		dnet --host ssh://deploy@host1 cluster add --yes --package ../../bin deploy@host2 deploy@host3`)
+
 	t.Cleanup(func() {
 		if t.Failed() {
 			s.logContainers(t)

@@ -81,12 +81,20 @@ func newHost(t testing.TB, base string, number int, runtime string) *host {
 		}
 		h.cutPower(t)
 	})
+	h.wipe(t)
+	return h
+}
+
+// wipe gives the host, which must be off, the disk of a newly installed server.
+func (h *host) wipe(t testing.TB) {
+	t.Helper()
+	check(t, os.RemoveAll(h.dir))
 	for _, name := range []string{"work", "root", "outer", "docker", "containers", "containerd"} {
 		check(t, os.MkdirAll(filepath.Join(h.dir, name), 0o755))
 	}
 	for name, text := range map[string]string{
 		"hostname":                       h.name,
-		"machine-id":                     fmt.Sprintf("%032d", number),
+		"machine-id":                     fmt.Sprintf("%032s", strings.TrimPrefix(h.name, "host")),
 		"hosts":                          "127.0.0.1 localhost " + h.name,
 		"apt/apt.conf.d/90quiet":         `Dpkg::Use-Pty "false";`,
 		"systemd/network/10-lan.network": "[Match]\nName=host0\n[Network]\nAddress=" + h.address + "/24\nGateway=" + testhost.Router,
@@ -97,13 +105,12 @@ func newHost(t testing.TB, base string, number int, runtime string) *host {
 		check(t, os.MkdirAll(filepath.Dir(path), 0o755))
 		check(t, os.WriteFile(path, []byte(text+"\n"), 0o644))
 	}
-	if runtime != "docker" {
+	if h.runtime != "docker" {
 		check(t, os.MkdirAll(filepath.Join(h.dir, "upper/etc/systemd/system"), 0o755))
 		for _, unit := range []string{"docker.service", "docker.socket", "containerd.service"} {
 			check(t, os.Symlink("/dev/null", filepath.Join(h.dir, "upper/etc/systemd/system", unit)))
 		}
 	}
-	return h
 }
 
 // start starts a process in a cgroup.
