@@ -42,10 +42,13 @@ func (c CheckoutID) isSameDirectory(other CheckoutID) bool {
 	return c.HostName == other.HostName && c.Directory == other.Directory
 }
 
+// Checkout names the embedded field of a Mark. gob matches fields by name, and the agents and clients of 0.9.0 use this one.
+type Checkout = CheckoutID
+
 // Mark says that a checkout has had a version of a file. The host of the file stores it, so that it holds for every
 // login of the deploying host.
 type Mark struct {
-	CheckoutID
+	Checkout
 	Version string `json:"version"`
 	// Identity is set for the directory of a mount, and changes if the directory is recreated in the checkout.
 	Identity string `json:"identity,omitempty"`
@@ -70,7 +73,7 @@ func checkoutIdentity(directory string) string {
 
 // markOf returns a mark which says that the report's checkout has the present version of the named file.
 func (r *Report) markOf(tree Tree, name string) Mark {
-	mark := Mark{CheckoutID: r.Checkout, Version: tree.Entries[name].version()}
+	mark := Mark{Checkout: r.Checkout, Version: tree.Entries[name].version()}
 	if r.isMountSource(tree, name) {
 		mark.Identity = tree.Identities[name]
 	}
@@ -91,7 +94,7 @@ func withMark(marks []Mark, added Mark) (out []Mark) {
 
 	for _, mark := range marks {
 		// isSame is also true for one directory under two project names, but each of these keeps its own mark.
-		isSuperseded := mark.Version == added.Version && mark.Project == added.Project && mark.isSame(added.CheckoutID)
+		isSuperseded := mark.Version == added.Version && mark.Project == added.Project && mark.isSame(added.Checkout)
 		if !isSuperseded {
 			out = append(out, mark)
 		}
