@@ -101,7 +101,8 @@ func (p *Planner) checkRecordedCopies(s types.ServiceConfig, hasOtherData bool) 
 			}
 		case p.isOnLeftOutReplica(entry):
 		case hasOtherData || p.hasOtherReplica(entry):
-			if p.project.Replicated(s.Name) && !isMember(p.Cluster.Hosts, entry.HostID) && entry.Target == "" {
+			isData := entry.Target == "" && !p.project.IsConfiguration(entry.Path)
+			if isData && p.project.Replicated(s.Name) && !isMember(p.Cluster.Hosts, entry.HostID) {
 				p.Warn("service %q has lost its data on %s, which %s: %s; another replica still has its own",
 					s.Name, entry.Host, p.describeFate(entry), describeCopy(entry))
 			}

@@ -106,6 +106,17 @@ func TestConfigurationMovesWithItsService(t *testing.T) {
 	})
 }
 
+func TestReinstalledReplicaHasLostNoDataWithItsConfiguration(t *testing.T) {
+	withConfiguration(t, "host1 web;host2 web", func(s *fakeSite) {
+		s.Reinstall("host2")
+
+		if output := s.succeeds("up"); strings.Contains(output, "lost its data") {
+			s.t.Errorf("up prints:\n%s", output)
+		}
+		s.hasFiles("host2", "map[conf/page:page token:first token]")
+	})
+}
+
 func TestWrittenConfigurationIsData(t *testing.T) {
 	withConfiguration(t, "host1;host2 web;host3;service web: start-first", func(s *fakeSite) {
 		s.writeInCheckout("conf/page", "second page", 0o644)
