@@ -196,7 +196,10 @@ func (p *planner) noteOlderHosts(hosts []*host) {
 	for _, h := range hosts {
 		for _, entry := range h.cluster {
 			isOlder := compareVersions(entry.Release, releaseOf(p.version)) < 0
-			if guesses := guessLogins(entry); isOlder && !seen[entry.ID] && len(guesses) > 0 {
+			isNamedButDown := slices.ContainsFunc(hosts, func(named *host) bool {
+				return !named.facts.daemonRuns() && named.facts.linkOf(entry.Address) != ""
+			})
+			if guesses := guessLogins(entry); isOlder && !seen[entry.ID] && !isNamedButDown && len(guesses) > 0 {
 				logins = append(logins, guesses[0].String())
 			}
 			seen[entry.ID] = true

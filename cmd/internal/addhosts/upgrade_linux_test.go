@@ -186,3 +186,16 @@ func TestUpgradeRefusals(t *testing.T) {
 		})
 	}
 }
+
+// A host reports its ID only while its daemon runs.
+func TestUpgradeDoesNotAdviseANamedHostThatIsDown(t *testing.T) {
+	t.Parallel()
+	l, o := newOlderCluster(t)
+	check(t, os.Remove(l.path("host3/running")))
+
+	check(t, Upgrade(t.Context(), o))
+	l.wantAllUpgraded()
+	if out := l.out.String(); strings.Contains(out, "to upgrade them too") {
+		t.Errorf("the run says:\n%s", out)
+	}
+}
