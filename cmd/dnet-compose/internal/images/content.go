@@ -79,7 +79,7 @@ func (d Docker) listContentFiles(ctx context.Context, image *Image) ([]storedFil
 	return append(files, newJSONFile(manifestFile, entries)), nil
 }
 
-// contentStore is a client for one method of containerd's content API. A gRPC library would nearly double this program's size.
+// contentStore is a client for one method of containerd's content API. That needs only HTTP/2, and no gRPC library.
 type contentStore struct{ conn *http.ClientConn }
 
 // bufferedConn is a connection from which a reader has read ahead.
