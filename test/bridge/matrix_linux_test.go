@@ -19,7 +19,7 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-var updateDocs = flag.Bool("update", false, "write the tables of testdata/reachability.md anew")
+var updateDocs = flag.Bool("update", false, "regenerate the tables of testdata/reachability.md")
 
 // scene is a network with its policy. Each is played with all back ends of the packet
 // filter, which must agree.
@@ -286,7 +286,7 @@ func documented(page, title string) []string {
 }
 
 // TestReachability tries every way to a container and out of it with packets, and wants
-// what testdata/reachability.md says, from each back end of the packet filter.
+// what testdata/reachability.md says, with each firewall backend.
 func TestReachability(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	page, err := os.ReadFile(reachability)
