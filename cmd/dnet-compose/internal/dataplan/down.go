@@ -52,7 +52,8 @@ func (p *Planner) NoteDataAfterDown(removesVolumes bool, removes func(h *survey.
 
 	stays := func(entry versions.Copy) bool {
 		h := p.FindByID(entry.HostID)
-		return slices.Contains(p.Services, entry.Service) && entry.Target == "" && (h == nil || !removes(h, entry.Volume))
+		isData := entry.Target == "" && !p.project.CountsAsReadOnly(entry.Path)
+		return slices.Contains(p.Services, entry.Service) && isData && (h == nil || !removes(h, entry.Volume))
 	}
 	live := lists.Filter(ListExistingCopies(p.project, p.Survey, p.copies), stays)
 

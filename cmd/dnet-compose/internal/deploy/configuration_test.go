@@ -136,6 +136,20 @@ func TestWrittenConfigurationIsData(t *testing.T) {
 	})
 }
 
+func TestDownNamesOnlyWrittenConfigurationAsData(t *testing.T) {
+	withConfiguration(t, "host1;host2 web", func(s *fakeSite) {
+		if output := s.succeeds("down"); strings.Contains(output, "data") {
+			s.t.Errorf("down prints:\n%s", output)
+		}
+
+		s.succeeds("up")
+		s.Write("host2", "conf/rows", "written")
+		if output := s.succeeds("down", `the data of service "web" stays on host2`, "/srv/app/conf"); strings.Contains(output, "token") {
+			s.t.Errorf("down prints:\n%s", output)
+		}
+	})
+}
+
 func TestPlaceholderIsNoConfiguration(t *testing.T) {
 	withShop(t, func(s *fakeSite) {
 		s.writeInCheckout("data/.gitkeep", "\n", 0o644)

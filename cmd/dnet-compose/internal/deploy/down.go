@@ -40,7 +40,7 @@ func (j *job) down(ctx context.Context) error {
 		j.fleet.DisableWithdrawal()
 	}
 
-	found, err := j.survey(ctx, surveyor.Scope{Lock: true, Cluster: true, Record: true, Data: true})
+	found, err := j.survey(ctx, surveyor.Scope{Lock: true, Cluster: true, Record: true, Data: true, Configuration: true})
 	if err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ func (j *job) surveyAndRender(ctx context.Context, want surveyor.Scope, rendered
 	want.Without = j.options.Without
 	want.OwnImages = j.options.LocalImages
 	want.IsDryRun = j.options.DryRun
-	want.Configuration = j.options.Kind == plan.Restore
+	want.Configuration = want.Configuration || j.options.Kind == plan.Restore
 
 	err := fanout.Run(
 		func() (err error) {
