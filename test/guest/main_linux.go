@@ -1,6 +1,10 @@
 // Command guest runs one static program on a stock Debian kernel in QEMU.
 //
 //	go run ./test/guest [-kernel PACKAGE] [-icount] run PROGRAM [ARGS...]
+//
+// The guest's timers run in real time, so the emulator gets a core ahead of all other processes. Only one guest on a machine
+// is busy at a time, or the tests beside them would starve. For a cluster, -icount ties the guest's clock to its
+// instructions, so that etcd does not time out.
 package main
 
 import (

@@ -1,5 +1,6 @@
-// Command mutants checks that the tests notice faults in security and data code. It plants one fault at a time, and fails unless the
-// test that is named beside it fails for it. Run it as root, at the top of the tree:
+// Command mutants runs mutation tests of security and data code. list.go has small faults, each with a test and a part of its
+// failure message. The test must pass without the fault, and fail with that message with it. Run the command as root, at the
+// top of the tree:
 //
 //	go run ./test/mutants [REGEXP]
 //

@@ -4,8 +4,11 @@
 //	go run ./test/stalls "$(go env GOROOT)" DIRECTORY
 //	LIBNETWORK_STALLS=2000 go test -overlay DIRECTORY/overlay.json PACKAGE
 //
-// A goroutine then sleeps before one in 2000 locks and channel operations. The overlay is made from the installed
-// toolchain's source, which stays unchanged.
+// A goroutine then sleeps for 0.05 to 26 ms before one in 2000 locks and channel operations. Virtual time stands still
+// meanwhile. The overlay is made from the installed toolchain's runtime and sync, which stay unchanged, so the first run
+// compiles everything again. Go accepts no overlay for a toolchain that it has downloaded into its module cache.
+//
+// The part "stalls" of `make long` first checks that the overlay exposes the deliberate race in testdata/race.
 package main
 
 import (
