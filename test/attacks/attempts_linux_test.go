@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -194,6 +196,7 @@ func thefts() []attempt {
 			if !eventually(kerneltest.Limit, func() bool { return s.victim.tap.Saw(before) }) {
 				t.Errorf("%s: the victim does not get what it is sent", text)
 			}
+			waitForKernelTick(t)
 			claim(s, thief, deceived, v6)
 			thief.datagram(deceived.tap.MAC, port(thief.address(v6), 4000), port(deceived.address(v6), 4000), after)
 			if !eventually(kerneltest.Limit, func() bool { return deceived.tap.Saw(after) }) {
@@ -244,5 +247,23 @@ func believeAtOnce(t *testing.T, b *box) {
 	})
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+// waitForKernelTick returns once the kernel's timer has ticked. Even with a locktime of 0, the kernel ignores an ARP reply
+// within the tick in which it has updated the neighbor entry.
+func waitForKernelTick(t *testing.T) {
+	t.Helper()
+
+	readClock := func() (now unix.Timespec) {
+		if err := unix.ClockGettime(unix.CLOCK_MONOTONIC_COARSE, &now); err != nil {
+			t.Fatal(err)
+		}
+		return now
+	}
+
+	began := readClock()
+	if !eventually(kerneltest.Limit, func() bool { return readClock() != began }) {
+		t.Fatal("the kernel's timer does not tick")
 	}
 }
