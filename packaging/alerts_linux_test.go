@@ -39,9 +39,9 @@ func TestAlertsAreKnown(t *testing.T) {
 
 // TestAlertsFire has promtool check the rules with the page's configuration, and play a cluster with faults.
 func TestAlertsFire(t *testing.T) {
-	prefix, err := exec.Command("sh", "../scripts/install-runtime", "--cached", "promtool").Output()
-	if err != nil {
-		t.Skip("there is no promtool: scripts/install-runtime promtool downloads it")
+	directory := os.Getenv("LIBNETWORK_PROMTOOL")
+	if directory == "" {
+		t.Skip("needs LIBNETWORK_PROMTOOL=$(scripts/install-runtime promtool)")
 	}
 	_, configuration, _ := strings.Cut(fileText(t, alertsPage), "```yaml\n")
 	configuration, _, _ = strings.Cut(configuration, "```")
@@ -51,7 +51,7 @@ func TestAlertsFire(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	promtool := filepath.Join(strings.TrimSpace(string(prefix)), "promtool")
+	promtool := filepath.Join(directory, "promtool")
 	if out := output(t, exec.Command(promtool, "check", "config", filepath.Join(dir, "prometheus.yml"))); !strings.Contains(out, "12 rules found") {
 		t.Errorf("the page's configuration does not load the rules:\n%s", out)
 	}

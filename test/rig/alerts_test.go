@@ -83,9 +83,10 @@ func wantAlerts(t *testing.T, promtool string, all []situation) {
 
 // TestAlertsOnRealMetrics causes faults, and applies the shipped rules to the metrics that the hosts then serve.
 func TestAlertsOnRealMetrics(t *testing.T) {
-	prefix, err := exec.Command("sh", "../../scripts/install-runtime", "--cached", "promtool").Output()
-	if err != nil {
-		t.Skip("there is no promtool: scripts/install-runtime promtool downloads it")
+	// Go's test cache notices a changed variable, but not a program that has been downloaded.
+	directory := os.Getenv("LIBNETWORK_PROMTOOL")
+	if directory == "" {
+		t.Skip("needs LIBNETWORK_PROMTOOL=$(scripts/install-runtime promtool)")
 	}
 	var all []situation
 	note := func(c *rig.Cluster, daemons bool, name, alerts string) {
@@ -131,5 +132,5 @@ func TestAlertsOnRealMetrics(t *testing.T) {
 		c.Hosts()[0].PowerOff()
 		note(c, false, "its only candidate is off", "DnetFloatingAddressUnheld DnetPeerDown")
 	})
-	wantAlerts(t, filepath.Join(strings.TrimSpace(string(prefix)), "promtool"), all)
+	wantAlerts(t, filepath.Join(directory, "promtool"), all)
 }

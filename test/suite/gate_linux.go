@@ -46,7 +46,7 @@ func optionalPrograms() []optionalProgram {
 		{"LIBNETWORK_RELEASE=", os.Getenv("LIBNETWORK_RELEASE") == "", "the release and its apt repository (make long ONLY=packages)"},
 		{"LIBNETWORK_SITE=", os.Getenv("LIBNETWORK_SITE") == "", "the manual's site in a browser (make long ONLY=site)"},
 		{"needs Docker 28 or later", exec.Command("sh", "scripts/install-runtime", "--cached", "docker").Run() != nil, "Docker 28 or later could not be downloaded"},
-		{"there is no promtool", exec.Command("sh", "scripts/install-runtime", "--cached", "promtool").Run() != nil, "promtool could not be downloaded"},
+		{"LIBNETWORK_PROMTOOL=", os.Getenv("LIBNETWORK_PROMTOOL") == "", "the alert rules, until promtool is downloaded (make long ONLY=full)"},
 		{"LIBNETWORK_WINE=", os.Getenv("LIBNETWORK_WINE") == "", "the Windows build under Wine (make long ONLY=wine)"},
 		{"LIBNETWORK_DOCKER=", os.Getenv("LIBNETWORK_DOCKER") == "", "the twin test (make long ONLY=runtimes)"},
 		{"LIBNETWORK_COMPOSE=", exec.Command("sh", "scripts/install-runtime", "--cached", "compose").Run() != nil, "Docker Compose could not be downloaded"},
