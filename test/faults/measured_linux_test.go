@@ -33,6 +33,14 @@ func restartDocker(t *testing.T, s *site) {
 	h.startContainers(t)
 }
 
+// awaitRoute waits until a download by the route succeeds.
+func awaitRoute(r route) action {
+	return func(t *testing.T, s *site) {
+		t.Helper()
+		check(t, testhost.Await(limit, "an answer of "+r.to, func() error { return s.fetch(r) }))
+	}
+}
+
 func useNameServer(address string) action {
 	return on(1, "echo nameserver "+address+" >/etc/resolv.conf")
 }
@@ -49,12 +57,13 @@ func wayOutFaults() []fault {
 		do: on(0, "nft 'table inet gone { chain in { type filter hook input priority 0; th dport 53 drop; }; }'"), undo: on(0, "nft delete table inet gone"),
 		first: []finding{{1, "resolv-conf", "192.0.2.254 does not answer"}}, lost: []route{{"client", "www.example.org:80", "192.0.2.254 does not answer"}},
 	}, {
-		name: "replaced-name-server", cause: "The host's name server was replaced, and Docker's containers keep the old one",
-		do: inOrder(useNameServer(internet),
-			on(0, "nft 'table ip gone { chain in { type filter hook input priority 0; ip daddr "+testhost.Router+" th dport 53 drop; }; }'")),
-		undo:  inOrder(on(0, "nft delete table ip gone"), useNameServer(testhost.Router), on(1, "docker restart -t 0 client")),
-		first: []finding{{1, "outbound", "still forwards its DNS queries to 192.0.2.254"}}, command: `docker restart .*`,
-		told: []route{{"client", "new.example.org:80", "docker restart client"}},
+		name: "replaced-name-server", cause: "The host's name server was replaced, and a container on a Docker-managed network keeps the old one",
+		do: inOrder(on(1, "docker network create -d dnet plain"), extra("--network plain"), useNameServer(internet),
+			on(0, "nft 'table ip gone { chain in { type filter hook input priority 0; ip daddr "+testhost.Router+" th dport 53 drop; }; }'"),
+			awaitRoute(route{from: "client", to: "new.example.org:80"})), // it has dnet's DNS server, which follows the host
+		undo:  inOrder(on(0, "nft delete table ip gone"), useNameServer(testhost.Router), noExtra(), on(1, "docker network rm plain")),
+		first: []finding{{1, "outbound", "still forwards its DNS queries to 192.0.2.254"}}, command: `docker restart extra`,
+		told: []route{{"extra", "new.example.org:80", "docker restart extra"}},
 	}, {
 		name: "uplink-forwarding", cause: "Forwarding is off on the uplink alone",
 		do: on(1, "sysctl -q net.ipv4.conf.eth0.forwarding=0"), undo: inOrder(), command: whole,

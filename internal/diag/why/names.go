@@ -65,7 +65,8 @@ func (l nameLookup) resolveName(ctx context.Context, name string) (resolved bool
 		return false, nil
 	}
 	if !answer.Known {
-		hasServers := len(answer.Servers)+len(custom) > 0
+		asksOnlyDocker := isDockerContainer(l.packet.container) && !answer.Serving // Docker chooses the upstream servers
+		hasServers := len(answer.Servers)+len(custom) > 0 || asksOnlyDocker
 		l.explainUnknownName(ctx, name, config.ResolvConf, hasServers)
 		return false, nil
 	}

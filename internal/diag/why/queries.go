@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
@@ -67,8 +68,7 @@ func (w *walk) mayBeCutOffOnPurpose(v *cnm.View) bool { return w.exitKey(v) == "
 func (w *walk) exitKey(v *cnm.View) string {
 	sb := w.packet.container
 	isInfrastructure := isAccessSandbox(sb) || sb.Ingress // a router, or a swarm's load balancer
-	mayLackRoutes := !cnm.IsConfigured(sb)                // Docker has not reported the container's start yet
-	if isInfrastructure || mayLackRoutes || hasEgressPolicy(v, sb) {
+	if isInfrastructure || mayLackRoutes(v, sb) || hasEgressPolicy(v, sb) {
 		return ""
 	}
 
@@ -87,6 +87,17 @@ func (w *walk) exitKey(v *cnm.View) string {
 		}
 	}
 	return ""
+}
+
+// mayLackRoutes reports whether Docker has yet to report a container's start. A container that has only
+// Docker-managed networks is never marked as configured, so there the container's ID shows the report.
+func mayLackRoutes(v *cnm.View, sb *cnm.Sandbox) bool {
+	isOnOverlay := slices.ContainsFunc(v.Members(sb.ID), func(ep *cnm.Endpoint) bool {
+		n := v.Network(ep.NetworkID)
+		return n != nil && n.TunnelID != 0
+	})
+
+	return !cnm.IsConfigured(sb) && (isOnOverlay || sb.Runtime.ID == "")
 }
 
 // ExitOf returns a key that is the same for containers whose packets to a destination leave the host in the same way.
