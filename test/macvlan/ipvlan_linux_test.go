@@ -31,9 +31,7 @@ func TestIPvlanL2(t *testing.T) {
 			if mac := epA.Info().Iface().MacAddress(); mac != nil {
 				t.Errorf("MAC address %s: it is the parent's", mac)
 			}
-			if routes := w.Picture(t, a.Key()); strings.Contains(routes, "route 0.0.0.0/0") || strings.Contains(routes, "route ::/0") {
-				t.Errorf("a default route:\n%s", routes)
-			}
+			wantInferredGateways(t, w, a)
 			fixture.Empty(t, c)
 			w.WantAsBefore(t, before)
 		})

@@ -40,6 +40,17 @@ func wantReach(t *testing.T, w *fixture.Wire, a libnetwork.Sandbox, epA, epB lib
 	}
 }
 
+// wantInferredGateways fails unless the container's default routes use the first address of each range of
+// [fixture.OnWire], which the legacy API takes as the gateway.
+func wantInferredGateways(t *testing.T, w *fixture.Wire, container libnetwork.Sandbox) {
+	t.Helper()
+
+	routes := w.Picture(t, container.Key())
+	if !strings.Contains(routes, "route 0.0.0.0/0 via 192.0.2.64 ") || !strings.Contains(routes, "route ::/0 via 2001:db8::1:0 ") {
+		t.Errorf("want the first address of each range as the gateway:\n%s", routes)
+	}
+}
+
 func TestMacvlanModes(t *testing.T) {
 	kerneltest.NeedFeature(t, kerneltest.FeatureMacvlan)
 	for _, mode := range []string{"bridge", "private", "vepa"} {
@@ -51,10 +62,7 @@ func TestMacvlanModes(t *testing.T) {
 			a, epA := fixture.Place(t, c, n, "a")
 			_, epB := fixture.Place(t, c, n, "b")
 			wantReach(t, w, a, epA, epB, mode == "bridge")
-			routes := w.Picture(t, a.Key())
-			if !strings.Contains(routes, "route 0.0.0.0/0 via 192.0.2.64 ") || !strings.Contains(routes, "route ::/0 via 2001:db8::1:0 ") {
-				t.Errorf("want the first address of each range as the gateway:\n%s", routes)
-			}
+			wantInferredGateways(t, w, a)
 			fixture.Empty(t, c)
 			w.WantAsBefore(t, before)
 		})
