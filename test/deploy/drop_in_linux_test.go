@@ -145,7 +145,9 @@ func TestScriptsAfterSetup(t *testing.T) {
 	k.ours.fails("bin/compose exec -T db true", "not running")
 }
 
-// TestScriptsOfAUnit plays a unit whose ExecStart stays in the foreground, and whose ExecStop is down.
+// TestScriptsOfAUnit plays a unit whose ExecStart stays in the foreground, and whose ExecStop is down. Only dnet's
+// foreground up must survive: Docker Compose's can panic when a container is removed right after it exits
+// (https://github.com/docker/compose/issues/13559).
 func TestScriptsOfAUnit(t *testing.T) {
 	kerneltest.NeedLong(t)
 	k := newToolkit(t)
@@ -155,8 +157,9 @@ func TestScriptsOfAUnit(t *testing.T) {
 
 	k.release()
 	k.compare("", `bin/compose stop >&2; `+asUnit+`"$PWD/bin/compose" up --menu=false >unit.log & unit=$!
-		await() { until grep -q "$1" unit.log; do kill -0 $unit; sleep 1; done; echo "$1"; }
-		await 'serving v'; bin/compose up -d --pull always --no-deps app >&2; await 'serving v3'
+		await() { until grep -q "$1" unit.log; do kill -0 $unit; sleep 1; done; }
+		await 'serving v'; bin/compose up -d --pull always --no-deps app >&2; test $NAME = stock || await 'serving v3'
+		until bin/compose logs app | grep -o 'serving v3'; do sleep 1; done
 		bin/compose down >&2; wait $unit || test $NAME = stock; bin/compose up -d >&2`, "serving v3")
 }
 
