@@ -34,7 +34,9 @@ type tier struct {
 	// jobs is the number of packages that run at once on two cores.
 	jobs int
 	// budget is the CPU time of the tests, without compiling, above which the run warns.
-	budget   time.Duration
+	budget time.Duration
+	// timeout limits the time of each package, including its waits for host slots. Zero means an hour.
+	timeout  time.Duration
 	packages []selection
 }
 

@@ -220,7 +220,11 @@ func raceForm(tree testTree) form {
 	first, source := firstInLongForms(), compilerTests()
 	return form{guest: quickGuests, tiers: []tier{
 		{name: "source", jobs: 2, packages: source},
-		{name: "race", race: true, jobs: 7, budget: 2400 * time.Second, packages: append(first, unlisted(tree, append(source, first...))...)},
+		{
+			name: "race", race: true, jobs: 7, budget: 2400 * time.Second,
+			timeout:  3 * time.Hour, // all packages with hosts start together, and take turns until the last test has run
+			packages: append(first, unlisted(tree, append(source, first...))...),
+		},
 	}}
 }
 

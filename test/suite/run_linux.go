@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -220,8 +221,10 @@ func (t tier) command(ctx context.Context, b batch, number int) (*exec.Cmd, erro
 			wrapper = append(wrapper, s.dir+":"+flag)
 		}
 	}
+
 	// `make lint` includes vet.
-	arguments := []string{"test", "-C", b.module, "-json", "-vet=off", "-timeout=1h", "-p", strconv.Itoa(t.jobs * max(1, runtime.NumCPU()/2))}
+	timeout := cmp.Or(t.timeout, time.Hour)
+	arguments := []string{"test", "-C", b.module, "-json", "-vet=off", "-timeout=" + timeout.String(), "-p", strconv.Itoa(t.jobs * max(1, runtime.NumCPU()/2))}
 	env := append(os.Environ(), rootVariable+"="+root, "CGO_ENABLED=0")
 	if t.race {
 		arguments, env = append(arguments, "-race"), append(env, "CGO_ENABLED=1")
