@@ -59,7 +59,7 @@ func (s *fakeSite) Docker(ctx context.Context, h *fleet.Host, call fleet.DockerC
 	c := fakeCompose{site: s, way: h, host: s.hostOf(h)}
 	switch call.Args[0] {
 	case "logs":
-		_, err := fmt.Fprintln(call.Stdout, "log of", c.host.container(call.Args[len(call.Args)-1]).image)
+		_, err := fmt.Fprintln(call.Stdout, c.host.container(call.Args[len(call.Args)-1]).readLastLine(call.Args))
 		return err
 	case "pull":
 		return c.pull(ctx, call.Args[len(call.Args)-1])

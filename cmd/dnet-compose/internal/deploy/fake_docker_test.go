@@ -24,6 +24,8 @@ const (
 	crashesLate = "crashes late"
 	// crashesWhenHealthy does so too, but passes its health check a second after each start.
 	crashesWhenHealthy = "crashes when healthy"
+	// crashesAfterGreeting logs a line as it starts, exits after 2 s, and is restarted a second later.
+	crashesAfterGreeting = "crashes after a greeting"
 	// retries exits 1 s after each of its first three starts, as a program does until its database is up.
 	retries = "retries"
 	// completes exits with 0 after a second.
@@ -108,6 +110,8 @@ func (c *fakeContainer) state() (state survey.State, restarts int) {
 		if time.Since(state.StartedAt) >= time.Second {
 			state.Health.Status = "healthy"
 		}
+	case c.image == crashesAfterGreeting:
+		return c.stateInCrashLoop(age)
 	case c.image == retries:
 		restarts = min(int(age/time.Second), 3)
 		state.StartedAt = c.started.Add(time.Duration(restarts) * time.Second)
@@ -120,6 +124,42 @@ func (c *fakeContainer) state() (state survey.State, restarts int) {
 		state.Health.Status = "healthy"
 	}
 	return state, restarts
+}
+
+// stateInCrashLoop is the state of the image crashesAfterGreeting. StartedAt is late, as in Docker 26, and FinishedAt
+// is early, as in the newest Docker.
+func (c *fakeContainer) stateInCrashLoop(age time.Duration) (state survey.State, restarts int) {
+	const skew = 10 * time.Millisecond
+
+	began := c.started.Add(age.Truncate(3 * time.Second))
+	restarts = int(age / (3 * time.Second))
+	state = survey.State{Status: "running", StartedAt: began.Add(skew), FinishedAt: began.Add(-time.Second - skew), Pid: 1}
+	if time.Since(began) >= 2*time.Second {
+		state = survey.State{Status: "restarting", StartedAt: state.StartedAt, FinishedAt: began.Add(2*time.Second - skew), ExitCode: 1}
+		restarts++
+	}
+
+	return state, restarts
+}
+
+// readLastLine returns the last line that "docker logs" prints with the arguments. Reading a crash loop's log takes a while.
+func (c *fakeContainer) readLastLine(args []string) string {
+	if c.image != crashesAfterGreeting {
+		return "log of " + c.image
+	}
+
+	advanceClock(400 * time.Millisecond)
+	until := time.Now()
+	for _, arg := range args {
+		if at, err := time.Parse("--until="+time.RFC3339Nano, arg); err == nil {
+			until = at
+		}
+	}
+
+	if until.Sub(c.started)%(3*time.Second) < 2*time.Second {
+		return "greeting"
+	}
+	return "log of " + c.image
 }
 
 func (c *fakeContainer) listens() bool {

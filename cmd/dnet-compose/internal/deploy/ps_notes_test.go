@@ -3,6 +3,7 @@ package deploy
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/surveyor"
 )
@@ -19,6 +20,19 @@ func TestPsShowsTheLastOutputOfACrash(t *testing.T) {
 			advanceClock(surveyor.RecentRestart / 2)
 
 			s.succeeds("ps", want)
+		})
+	}
+}
+
+func TestPsShowsTheCrashAtEachMomentOfALoop(t *testing.T) {
+	for offset := time.Duration(0); offset < 3*time.Second; offset += 250 * time.Millisecond {
+		withSite(t, func(s *fakeSite) {
+			s.Image("host1", "app", crashesAfterGreeting)
+			s.place("services: {web: {image: app}}", "host1 web")
+			s.succeeds("up --wait=false")
+			advanceClock(6*time.Second + offset)
+
+			s.succeeds("ps", `its last output was "log of `+crashesAfterGreeting+`"`)
 		})
 	}
 }

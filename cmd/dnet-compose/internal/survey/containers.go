@@ -139,9 +139,11 @@ func (c Container) HoldsPort(port project.HostPort) (byDocker, byService bool) {
 type State struct {
 	Status    string
 	StartedAt time.Time
-	ExitCode  int
-	Pid       int
-	Health    struct{ Status string }
+	// FinishedAt is the end of the previous run while the container is running.
+	FinishedAt time.Time
+	ExitCode   int
+	Pid        int
+	Health     struct{ Status string }
 }
 
 // BelongTo reports whether the addresses are those of a backend.

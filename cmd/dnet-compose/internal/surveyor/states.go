@@ -66,8 +66,8 @@ func readState(ctx context.Context, f *fleet.Fleet, h *fleet.Host, c survey.Cont
 	state.Problem = description.Text
 
 	switch {
-	case hasJustRestarted: // the cause is at the end of the previous run
-		state.Problem += containerstate.DescribeOutput(f.ReadLogTail(ctx, h, c.ID, "--until="+started.Format(time.RFC3339Nano)))
+	case hasJustRestarted || description.Cause == "" && inspection.State.Status == "restarting":
+		state.Problem += containerstate.DescribeOutput(readLogOfLastCrash(ctx, f, h, c.ID))
 	case description.Cause == "" && hasCrashed(inspection.State):
 		state.Problem += containerstate.DescribeOutput(f.ReadLogTail(ctx, h, c.ID))
 	}
@@ -75,11 +75,40 @@ func readState(ctx context.Context, f *fleet.Fleet, h *fleet.Host, c survey.Cont
 	return state
 }
 
+// readLogOfLastCrash returns the end of the last finished run of a container that Docker keeps restarting.
+func readLogOfLastCrash(ctx context.Context, f *fleet.Fleet, h *fleet.Host, id string) string {
+	details, err := h.Inspect(ctx, id)
+	if err != nil {
+		return ""
+	}
+
+	if details.State.Status != "running" {
+		log := f.ReadLogTail(ctx, h, id)
+
+		// The next run may have begun while the log was read.
+		started := details.State.StartedAt
+		details, err = h.Inspect(ctx, id)
+		if err != nil || details.State.StartedAt.Equal(started) {
+			return log
+		}
+	}
+
+	// Neither end of the pause between two runs is exact. Before version 27, Docker takes StartedAt after the first
+	// output, and the newest versions take FinishedAt before the last output is logged.
+	state := details.State
+	until := state.StartedAt
+	if state.Status == "running" && !state.FinishedAt.IsZero() {
+		until = until.Add(-until.Sub(state.FinishedAt) / 2)
+	}
+
+	return f.ReadLogTail(ctx, h, id, "--until="+until.Format(time.RFC3339Nano))
+}
+
 // hasCrashed reports whether a container's process has ended by itself, rather than by "docker stop" or with success.
 func hasCrashed(state containerstate.State) bool {
 	const success, killed, terminated = 0, 137, 143
 
-	return state.Status == "restarting" || !slices.Contains([]int{success, killed, terminated}, state.ExitCode)
+	return !slices.Contains([]int{success, killed, terminated}, state.ExitCode)
 }
 
 // readBootTime returns when the host last booted, or zero if that is unknown.
