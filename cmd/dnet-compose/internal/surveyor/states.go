@@ -66,7 +66,7 @@ func readState(ctx context.Context, f *fleet.Fleet, h *fleet.Host, c survey.Cont
 	state.Problem = description.Text
 
 	switch {
-	case hasJustRestarted || description.Cause == "" && inspection.State.Status == "restarting":
+	case hasJustRestarted || (description.Cause == "" && inspection.State.Status == "restarting"):
 		state.Problem += containerstate.DescribeOutput(readLogOfLastCrash(ctx, f, h, c.ID))
 	case description.Cause == "" && hasCrashed(inspection.State):
 		state.Problem += containerstate.DescribeOutput(f.ReadLogTail(ctx, h, c.ID))
