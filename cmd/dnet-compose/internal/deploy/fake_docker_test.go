@@ -131,10 +131,10 @@ func (c *fakeContainer) state() (state survey.State, restarts int) {
 func (c *fakeContainer) stateInCrashLoop(age time.Duration) (state survey.State, restarts int) {
 	const skew = 10 * time.Millisecond
 
-	began := c.started.Add(age.Truncate(3 * time.Second))
 	restarts = int(age / (3 * time.Second))
+	began := c.started.Add(time.Duration(restarts) * 3 * time.Second)
 	state = survey.State{Status: "running", StartedAt: began.Add(skew), FinishedAt: began.Add(-time.Second - skew), Pid: 1}
-	if time.Since(began) >= 2*time.Second {
+	if age%(3*time.Second) >= 2*time.Second {
 		state = survey.State{Status: "restarting", StartedAt: state.StartedAt, FinishedAt: began.Add(2*time.Second - skew), ExitCode: 1}
 		restarts++
 	}
