@@ -93,8 +93,21 @@ func (s *site) differences(t *testing.T) {
 		laptop, meter := s.address(t, "laptop", "default"), s.address(t, "meter", "lab")
 		check(t, s.says("meter", "ip route replace "+laptop+" via "+s.address(t, "router", "lab"), ""))
 		check(t, s.says("laptop", "ip route replace "+meter+" via "+s.address(t, "router", "default"), ""))
-		differs(t, "A router must masquerade", s.says("laptop", "timeout 3 wget -q -O - http://"+meter+"/", "meter"))
+		differs(t, routerLimit, s.says("laptop", "timeout 3 wget -q -O - http://"+meter+"/", "meter"))
 	})
+}
+
+// The manual's words for the known differences from Docker's bridge.
+const (
+	routerLimit      = "A router must masquerade"
+	bootAddressLimit = "a Docker container that starts at boot also gets a new address"
+)
+
+// TestKnownDifferencesAreDocumented finds a reworded limit without the hosts that TestTwin needs.
+func TestKnownDifferencesAreDocumented(t *testing.T) {
+	for _, text := range []string{routerLimit, bootAddressLimit} {
+		checkLimit(t, text, errors.New("TestTwin expects it"))
+	}
 }
 
 // checkLimit fails the test unless the limits page or the overlay driver's page contains the text that documents a known
@@ -125,7 +138,7 @@ func (s *site) followProxy(t *testing.T, old string) {
 		return s.says("admin", "getent ahostsv4 proxy | cut -d ' ' -f 1 | sort -u", address)
 	})
 	if address != old {
-		checkLimit(t, "with the host gets an unused one", fmt.Errorf("the proxy has moved from %s to %s", old, address))
+		checkLimit(t, bootAddressLimit, fmt.Errorf("the proxy has moved from %s to %s", old, address))
 		s.hostOf("admin").Run(t, s.composeCommand("shop", "restart --no-deps admin"))
 	}
 }
