@@ -83,7 +83,7 @@ func changeAmong(t testing.TB, count int) time.Duration {
 
 // manyServices has a number of services with a member each, the first one with a second member, and a client.
 func manyServices(count int, namespace string) *cnm.Change {
-	c := &cnm.Change{}
+	c := &cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: &cnm.Network{ID: "net", Name: "net"}}}}
 	sandbox := func(id string, n cnm.Namespace) {
 		c.Sandboxes = append(c.Sandboxes, cnm.Pair[cnm.Sandbox]{Is: &cnm.Sandbox{ID: id, ContainerID: id, Namespace: n}})
 	}
