@@ -116,6 +116,22 @@ func TestOtherComposeStartsScalesAndRestarts(t *testing.T) {
 	})
 }
 
+func TestRollbackKeepsAReplicaThatOtherComposeHasAdded(t *testing.T) {
+	withOtherCompose(t, func(s *fakeSite) {
+		s.edit("web: {", "web: {scale: 2, ")
+		s.succeeds("up")
+		s.edit("web1", "web2")
+		s.succeeds("up")
+
+		s.succeeds("rollback")
+
+		replicas := lists.Filter(s.Observe("host1").Containers, func(c story.Container) bool { return c.Version == "web1" })
+		if len(replicas) != 2 {
+			s.t.Errorf("%d containers run the earlier version, want 2", len(replicas))
+		}
+	})
+}
+
 func TestOtherComposeFinishesAKilledDeployment(t *testing.T) {
 	for after := 0.1; after < 0.6; after += 0.05 {
 		withShop(t, func(s *fakeSite) {

@@ -3,6 +3,8 @@ package versions
 import (
 	"maps"
 	"slices"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 )
 
 // PendingDeployment is a deployment that has begun. The hosts store it before a container changes, so that the next command
@@ -104,7 +106,8 @@ type effect struct {
 	hasReplaced, hasGainedHost, hasLostHost, hasBroughtFiles bool
 }
 
-// findEffect compares the containers of a service before and after the deployment.
+// findEffect compares the containers of a service before and after the deployment. The replicas of one version can have
+// several fingerprints on a host, because the hash of a container depends on the release of Compose that has created it.
 func (r *Record) findEffect(service string, outcome Outcome) effect {
 	next := r.Pending.Next[service]
 	found := effect{replicas: map[string][]string{}}
@@ -114,22 +117,26 @@ func (r *Record) findEffect(service string, outcome Outcome) effect {
 		now := outcome.Containers[id][service]
 		isFresh := hasOthers(now, before)
 
-		found.hasReplaced = found.hasReplaced || (isFresh && len(before) > 0)
+		stayed := lists.Filter(now, func(fingerprint string) bool { return slices.Contains(before, fingerprint) })
+		ran := r.Of(service).findVersionOn(id, stayed)
+		hasSameDefinition := ran != nil && ran.Sum == next.Sum
+		hasScaledUp := outcome.Succeeded && hasSameDefinition && len(stayed) == len(before)
+
+		found.hasReplaced = found.hasReplaced || (isFresh && len(before) > 0 && !hasScaledUp)
 		found.hasGainedHost = found.hasGainedHost || (isFresh && len(before) == 0)
 		found.hasLostHost = found.hasLostHost || (len(now) == 0 && len(before) > 0)
 		found.hasBroughtFiles = found.hasBroughtFiles ||
 			(slices.Contains(r.Pending.NewFiles, service) && slices.Contains(outcome.GotFiles[id], service))
-		if len(now) != 1 { // it has no containers, or they differ
+		if len(now) == 0 {
 			continue
 		}
 
-		ran := r.Of(service).findVersionOn(id, now)
 		isUpToDate := outcome.Succeeded && !r.Pending.KeepsContainers // or Compose would have replaced them
-		if ran != nil && ran.Sum == next.Sum {
+		if hasSameDefinition {
 			isUpToDate = isUpToDate || slices.Equal(ran.Mounts, next.Mounts) || slices.Contains(outcome.GotFiles[id], service)
 		}
 
-		if isFresh || isUpToDate {
+		if isUpToDate || (isFresh && len(now) == 1) {
 			found.replicas[id] = now
 		}
 		if isUpToDate && ran != nil {

@@ -99,6 +99,12 @@ func TestRollbackTargetAfterACommand(t *testing.T) {
 		"a rollback that has no trace": {change{next: "v1", after: "a=2 b=2", fails: true, isRollback: true}, unchanged},
 		"another text, same container": {change{next: "v3", after: "a=2 b=2"}, "v3 map[a:[2] b:[2]], back to v1, changed []"},
 
+		// Another release of Compose gives the same settings another hash.
+		"a replica with another hash": {change{next: "v2", after: "a=2,4 b=2"}, "v2 map[a:[2 4] b:[2]], back to v1, changed []"},
+		"that scale adds":             {change{next: "v2", after: "a=2,4 b=2", keepsContainers: true}, "v2 map[a:[2 4] b:[2]], back to v1, changed []"},
+		"that was there before":       {change{next: "v2", before: "a=2,4 b=2", after: "a=2,4 b=2"}, "v2 map[a:[2 4] b:[2]], back to v1, changed []"},
+		"a replica of a new version":  {change{next: "v3", after: "a=2,3 b=2", keepsContainers: true}, "v3 map[], back to v2, changed [web]"},
+
 		"one more host":  {change{next: "v2", before: "a=2 b=2 c=", after: "a=2 b=2 c=2"}, "v2 map[a:[2] b:[2] c:[2]], back to v1, changed []"},
 		"an unused host": {change{next: "v2", before: "a=2 b= c=", after: "a=2 b= c=2"}, "v2 map[a:[2] c:[2]], back to v1, changed []"},
 		"one host less":  {change{next: "v2", before: "a=2 b=2 c=", after: "a=2 b= c="}, "v2 map[a:[2]], back to v1, changed []"},
@@ -127,6 +133,16 @@ func TestRollbackIsNotTheLastChange(t *testing.T) {
 
 	projecttest.Prints(t, "the changed services", changed, "[web]")
 	projecttest.Prints(t, "the last change", r.LastDeployment.Commit, "commit2")
+}
+
+func TestVersionRunsOnAfterScalingDown(t *testing.T) {
+	v := &Version{Replicas: map[string][]string{"a": {"2", "4"}}}
+
+	for fingerprints, want := range map[string]bool{"2 4": true, "2": true, "2 3": false, "": false} {
+		if got := v.RunsOn("a", strings.Fields(fingerprints)); got != want {
+			t.Errorf("RunsOn(%q) is %t", fingerprints, got)
+		}
+	}
 }
 
 func TestFirstDeploymentHasNoRollbackTarget(t *testing.T) {

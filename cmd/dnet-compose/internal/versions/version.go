@@ -159,9 +159,9 @@ func (v *Version) Equal(other *Version) bool {
 // IsComplete reports whether the version has its definition, which only its own hosts store.
 func (v *Version) IsComplete() bool { return len(v.Definition) > 0 }
 
-// RunsOn reports whether some containers on a host are the version's replicas. The version may be nil.
+// RunsOn reports whether some containers on a host are among the version's replicas. The version may be nil.
 func (v *Version) RunsOn(hostID string, fingerprints []string) bool {
-	return v != nil && len(fingerprints) > 0 && slices.Equal(v.Replicas[hostID], fingerprints)
+	return v != nil && len(fingerprints) > 0 && !hasOthers(fingerprints, v.Replicas[hostID])
 }
 
 // Origin describes the change that has brought the version.
