@@ -119,8 +119,7 @@ func (r *Record) findEffect(service string, outcome Outcome) effect {
 
 		stayed := lists.Filter(now, func(fingerprint string) bool { return slices.Contains(before, fingerprint) })
 		ran := r.Of(service).findVersionOn(id, stayed)
-		hasSameDefinition := ran != nil && ran.Sum == next.Sum
-		hasScaledUp := outcome.Succeeded && hasSameDefinition && len(stayed) == len(before)
+		hasScaledUp := outcome.Succeeded && next.hasDefinitionOf(ran) && len(stayed) == len(before)
 
 		found.hasReplaced = found.hasReplaced || (isFresh && len(before) > 0 && !hasScaledUp)
 		found.hasGainedHost = found.hasGainedHost || (isFresh && len(before) == 0)
@@ -131,11 +130,7 @@ func (r *Record) findEffect(service string, outcome Outcome) effect {
 			continue
 		}
 
-		isUpToDate := outcome.Succeeded && !r.Pending.KeepsContainers // or Compose would have replaced them
-		if hasSameDefinition {
-			isUpToDate = isUpToDate || slices.Equal(ran.Mounts, next.Mounts) || slices.Contains(outcome.GotFiles[id], service)
-		}
-
+		isUpToDate := r.Pending.leavesUpToDate(service, id, ran, outcome)
 		if isUpToDate || (isFresh && len(now) == 1) {
 			found.replicas[id] = now
 		}
@@ -146,6 +141,21 @@ func (r *Record) findEffect(service string, outcome Outcome) effect {
 
 	return found
 }
+
+// leavesUpToDate reports whether the containers that a service has kept on a host run its next version. ran is the version
+// that they ran before the deployment, or nil.
+func (p *PendingDeployment) leavesUpToDate(service, hostID string, ran *Version, outcome Outcome) bool {
+	if outcome.Succeeded && !p.KeepsContainers { // or Compose would have replaced them
+		return true
+	}
+
+	next := p.Next[service]
+
+	return next.Equal(ran) || (next.hasDefinitionOf(ran) && slices.Contains(outcome.GotFiles[hostID], service))
+}
+
+// hasDefinitionOf reports whether two versions differ at most in their files and their scale. other may be nil.
+func (v *Version) hasDefinitionOf(other *Version) bool { return other != nil && v.Sum == other.Sum }
 
 // findVersionOn returns the version that some containers on a host run, or nil.
 func (h *ServiceVersions) findVersionOn(hostID string, fingerprints []string) *Version {
