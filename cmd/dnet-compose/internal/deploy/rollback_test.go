@@ -71,6 +71,25 @@ func TestRollback(t *testing.T) {
 	})
 }
 
+// Only the hosts of a service store its definitions, and two versions that differ in their files and scale have one checksum.
+func TestRollbackOfFilesAndScaleOnEitherHost(t *testing.T) {
+	for _, lines := range []string{"host1 web;host2 db", "host1 db;host2 web"} {
+		withSite(t, func(s *fakeSite) {
+			s.Image("host1", "app", "1")
+			for _, scale := range []string{"1", "2"} {
+				s.Write("host1", "secret", scale)
+				s.place("services: {db: {image: app}, web: {image: app, volumes: ['./secret:/secret:ro'], scale: "+scale+"}}", lines)
+				s.succeeds("up")
+			}
+
+			s.succeeds("rollback")
+			if count := s.countRunning("web"); count != 1 {
+				s.t.Errorf("with %s, web has %d replicas after the rollback, want 1", lines, count)
+			}
+		})
+	}
+}
+
 func TestFailedUpGoesBackOnlyWhenAsked(t *testing.T) {
 	tests := []struct{ keys, lines, prints, runs string }{
 		{prints: "run: dnet compose rollback\n", runs: "bad/bad/bad 1/1/1"},

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 )
 
 // Advance notes that some hosts are about to get their parts of the record.
@@ -113,12 +115,36 @@ func (r *Record) completeFrom(other *Record) {
 			}
 		}
 
-		for _, version := range r.VersionsOf(service) {
-			for _, known := range other.VersionsOf(service) {
-				if !version.IsComplete() && known.Sum == version.Sum {
-					version.Private = known.Private
-				}
-			}
-		}
+		r.completeVersions(service, other)
+	}
+}
+
+// completeVersions copies the missing definitions of a service's versions from another record. Versions with one checksum
+// can differ in their scale, so each prefers the version that has the same role in the other record.
+func (r *Record) completeVersions(service string, other *Record) {
+	own := r.Of(service)
+	known := other.Of(service)
+	next := other.findNext(service)
+
+	r.findNext(service).completeFrom(next, known.Current, known.Previous)
+	own.Previous.completeFrom(known.Previous, known.Current, next)
+
+	if r.Pending == nil { // the other record has a next version only if it has missed the end of a deployment
+		own.Current.completeFrom(next, known.Current, known.Previous)
+	} else {
+		own.Current.completeFrom(known.Current, next, known.Previous)
+	}
+}
+
+// completeFrom copies a missing definition from the first candidate that has it, and prefers a candidate with the same files.
+// The version and the candidates may be nil.
+func (v *Version) completeFrom(candidates ...*Version) {
+	if v == nil || v.IsComplete() {
+		return
+	}
+
+	candidates = lists.Filter(candidates, func(c *Version) bool { return v.hasDefinitionOf(c) && c.IsComplete() })
+	if len(candidates) > 0 {
+		v.Private = cmp.Or(lists.Find(candidates, v.Equal), candidates[0]).Private
 	}
 }

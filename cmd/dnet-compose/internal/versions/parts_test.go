@@ -83,6 +83,42 @@ func TestPartsHideAndRestoreTheDefinitions(t *testing.T) {
 	projecttest.Prints(t, "the merged record", string(encode(Merge(parts))), string(encode(r)))
 }
 
+func TestMergeRestoresTheScaleOfEachVersion(t *testing.T) {
+	// A record is written as its previous, current and next version. A version is a letter for its files, and its scale.
+	parse := func(text string, written int64) *Record {
+		var all [3]*Version
+		for i, word := range strings.Fields(text) {
+			all[i] = &Version{Sum: "same", Traits: Traits{Mounts: []Mount{{Sum: word[:1]}}}}
+			if scale := word[1:]; scale != "" {
+				all[i].Definition = Definition{"scale": []byte(scale)}
+			}
+		}
+
+		r := NewRecord()
+		r.Clock["a"] = written
+		r.Services["web"] = &ServiceVersions{Previous: all[0], Current: all[1]}
+		if all[2] != nil {
+			r.Pending = &PendingDeployment{Next: map[string]*Version{"web": all[2]}}
+		}
+
+		return r
+	}
+
+	tests := map[string]struct{ newest, own, want string }{
+		"other files":                  {"a b c", "a1 b2 c3", "a1 b2 c3"},
+		"the same files":               {"a a a", "a1 a2 a3", "a1 a2 a3"},
+		"the host missed the start":    {"a b c", "a1 b2", "a1 b2 c2"},
+		"the host missed the end":      {"b c", "a1 b2 c3", "b2 c3"},
+		"it missed the end of scaling": {"a b", "a1 b2 b3", "a1 b3"},
+		"it missed a failed update":    {"a b", "a1 b2 c3", "a1 b2"},
+	}
+
+	for name, test := range tests {
+		merged := Merge([]*Record{parse(test.newest, 2), parse(test.own, 1)})
+		projecttest.Prints(t, name, string(encode(merged.VersionsOf("web"))), string(encode(parse(test.want, 2).VersionsOf("web"))))
+	}
+}
+
 func TestNewPartWinsAlthoughTheClockHasGoneBack(t *testing.T) {
 	future := time.Now().AddDate(10, 0, 0).UnixMilli()
 	older := newPart("older", map[string]int64{"a": future}, Live, 1)

@@ -154,9 +154,6 @@ func (p *PendingDeployment) leavesUpToDate(service, hostID string, ran *Version,
 	return next.Equal(ran) || (next.hasDefinitionOf(ran) && slices.Contains(outcome.GotFiles[hostID], service))
 }
 
-// hasDefinitionOf reports whether two versions differ at most in their files and their scale. other may be nil.
-func (v *Version) hasDefinitionOf(other *Version) bool { return other != nil && v.Sum == other.Sum }
-
 // findVersionOn returns the version that some containers on a host run, or nil.
 func (h *ServiceVersions) findVersionOn(hostID string, fingerprints []string) *Version {
 	for _, version := range []*Version{h.Current, h.Previous} {

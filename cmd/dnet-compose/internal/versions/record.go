@@ -187,12 +187,18 @@ func (r *Record) Of(service string) *ServiceVersions {
 
 // VersionsOf returns the versions of a service that the record has, including that of an unfinished deployment.
 func (r *Record) VersionsOf(service string) []*Version {
-	all := []*Version{r.Of(service).Current, r.Of(service).Previous}
-	if r.Pending != nil {
-		all = append(all, r.Pending.Next[service])
-	}
+	all := []*Version{r.Of(service).Current, r.Of(service).Previous, r.findNext(service)}
 
 	return slices.DeleteFunc(all, func(v *Version) bool { return v == nil })
+}
+
+// findNext returns the version that an unfinished deployment is to give a service, or nil.
+func (r *Record) findNext(service string) *Version {
+	if r.Pending == nil {
+		return nil
+	}
+
+	return r.Pending.Next[service]
 }
 
 // ListServices returns the services that have a version, in order.

@@ -153,8 +153,11 @@ func (v *Version) Restored() *Version {
 
 // Equal reports whether a rollback from one version to the other would restore nothing. other may be nil.
 func (v *Version) Equal(other *Version) bool {
-	return other != nil && v.Sum == other.Sum && slices.Equal(v.Mounts, other.Mounts)
+	return v.hasDefinitionOf(other) && slices.Equal(v.Mounts, other.Mounts)
 }
+
+// hasDefinitionOf reports whether two versions differ at most in their files and their scale. other may be nil.
+func (v *Version) hasDefinitionOf(other *Version) bool { return other != nil && v.Sum == other.Sum }
 
 // IsComplete reports whether the version has its definition, which only its own hosts store.
 func (v *Version) IsComplete() bool { return len(v.Definition) > 0 }
