@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
@@ -128,6 +129,32 @@ func TestRollbackKeepsAReplicaThatOtherComposeHasAdded(t *testing.T) {
 		replicas := lists.Filter(s.Observe("host1").Containers, func(c story.Container) bool { return c.Version == "web1" })
 		if len(replicas) != 2 {
 			s.t.Errorf("%d containers run the earlier version, want 2", len(replicas))
+		}
+	})
+}
+
+func TestOtherComposeAwaitsAMovedDependency(t *testing.T) {
+	withShop(t, func(s *fakeSite) {
+		s.place(pair, "host1 web;host2 db")
+		s.succeeds("up")
+		web := s.containerOf("web")
+
+		s.composeRelease = "5.5.1"
+		s.place(pair, "host1 db web;host2")
+		s.succeeds("up")
+
+		started := map[string]time.Time{}
+		for _, event := range s.Observe("host1").Events {
+			if event.Start {
+				started[event.Service] = event.Time
+			}
+		}
+
+		if lead := started["web"].Sub(started["db"]); lead < time.Second {
+			s.t.Errorf("web restarts %s after db, whose first health check takes a second", lead)
+		}
+		if s.containerOf("web").ID != web.ID {
+			s.t.Error("web is recreated")
 		}
 	})
 }

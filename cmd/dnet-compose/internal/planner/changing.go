@@ -95,13 +95,13 @@ func FindProtected(p *project.Project, overrides *override.Set, h *survey.Facts,
 	}
 
 	check := stepCheck{project: p, overrides: overrides, Request: r}
-	var replaced []project.Replica
+	replaced := slices.Clone(recreated)
 
 	for _, service := range step.Services {
 		replica := project.Replica{Host: step.Host, Service: service}
 		containers := h.ContainersOf(p, service)
 
-		losesPartner := slices.ContainsFunc(slices.Concat(recreated, replaced), func(cause project.Replica) bool {
+		losesPartner := slices.ContainsFunc(replaced, func(cause project.Replica) bool {
 			return cause.Host == step.Host && slices.Contains(project.SharedServicesOf(p.Services[service]), cause.Service)
 		})
 		if losesPartner || slices.ContainsFunc(containers, func(c survey.Container) bool { return check.mayBeOutdated(h, service, c) }) {
