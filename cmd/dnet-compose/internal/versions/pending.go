@@ -117,7 +117,7 @@ func (r *Record) findEffect(service string, outcome Outcome) effect {
 		now := outcome.Containers[id][service]
 		isFresh := hasOthers(now, before)
 
-		stayed := lists.Filter(now, func(fingerprint string) bool { return slices.Contains(before, fingerprint) })
+		stayed := lists.Intersect(now, before)
 		ran := r.Of(service).findVersionOn(id, stayed)
 		hasScaledUp := outcome.Succeeded && next.hasDefinitionOf(ran) && len(stayed) == len(before)
 
