@@ -150,6 +150,9 @@ func TestOtherComposeAwaitsAMovedDependency(t *testing.T) {
 			}
 		}
 
+		if started["db"].IsZero() {
+			s.t.Fatal("db has not started on host1")
+		}
 		if lead := started["web"].Sub(started["db"]); lead < time.Second {
 			s.t.Errorf("web restarts %s after db, whose first health check takes a second", lead)
 		}

@@ -86,6 +86,13 @@ func TestRollbackOfFilesAndScaleOnEitherHost(t *testing.T) {
 			if count := s.countRunning("web"); count != 1 {
 				s.t.Errorf("with %s, web has %d replicas after the rollback, want 1", lines, count)
 			}
+			for _, h := range s.hosts {
+				for _, c := range h.containers {
+					if c.service() == "web" && c.secret != "1" {
+						s.t.Errorf("with %s, web has the file %q after the rollback, want 1", lines, c.secret)
+					}
+				}
+			}
 		})
 	}
 }
