@@ -18,6 +18,9 @@ type IngressTunnel struct {
 	Encrypted bool `json:"encrypted,omitempty"`
 	// Idle is true if no published service uses the tunnel, so that it carries only probes.
 	Idle bool `json:"idle,omitempty"`
+	// Closed is true if the tunnel has its routes, but must drop incoming IP packets, because the forwarding table has no
+	// rules for them. It is not stored: after a restart, it follows from the table in the kernel.
+	Closed bool `json:"-"`
 	// Wide is true if the tunnel needs no netstate.NarrowRoute, because no backend is behind a gateway that has an overlay's
 	// smaller MTU.
 	Wide bool `json:"wide,omitempty"`
@@ -43,6 +46,9 @@ const fewPeers = 9
 
 // Large reports whether the tunnel has so many hosts that only those in use are probed at the full rate.
 func (t IngressTunnel) Large() bool { return len(t.Hosts) > fewPeers }
+
+// IsOpen reports whether the tunnel lets IP packets in.
+func (t IngressTunnel) IsOpen() bool { return !t.Idle && !t.Closed }
 
 // Link returns the name of the tunnel's link, which is the same on all hosts.
 func (t IngressTunnel) Link() string {

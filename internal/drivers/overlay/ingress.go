@@ -69,8 +69,10 @@ func (d *Driver) ingressPart(c host, h cnm.IngressTunnel) netstate.Part {
 	if h.Large() {
 		part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Meter, Link: link})
 	}
-	if h.Idle { // no service uses the tunnel: drop all IP packets, but let ARP probes pass (a Bound rule without addresses)
+	if !h.IsOpen() { // drop all IP packets, but let ARP probes pass (a Bound rule without addresses)
 		part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Bound, Link: link})
+	}
+	if h.Idle {
 		return part
 	}
 	return d.routed(part, h)

@@ -59,8 +59,7 @@ func (f *Feature) keepsInherited(ctx context.Context, ports map[portKey]publicat
 	}
 	v := f.Core.View()
 	known, table := viewKnown(v), f.plan(v, ports, f.currentTunnels())
-	anyTable := netstate.Ingress{Ports: make([]netstate.IngressPort, 1)}
-	mayKeep := reflect.DeepEqual(table, f.inherited.table) && f.Core.KernelHas(ctx, core.OnHost(anyTable), false)
+	mayKeep := reflect.DeepEqual(table, f.inherited.table) && f.kernelHasTable(ctx)
 	if mayKeep && (len(table.Ports) == 0 || !known || !f.Core.KernelHas(ctx, core.OnHost(table), true)) {
 		return true
 	}

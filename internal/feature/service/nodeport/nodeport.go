@@ -395,9 +395,10 @@ func (f *Feature) refresh(ctx context.Context) error {
 	}
 
 	// Add the new tunnels and routes before the table that uses them.
+	hasTable := len(ports) > 0 // a service that only keeps a port needs none
 	tunnels, err := f.tunnels(services, cmp.Or(f.Core.View().Cluster(), &cnm.Cluster{}).Nodes)
 	if err == nil {
-		err = f.commitTunnels(ctx, withRoutesOf(f.currentTunnels(), tunnels))
+		err = f.commitTunnels(ctx, planInterimTunnels(f.currentTunnels(), openWithTable(tunnels, hasTable)))
 	}
 	if err != nil { // continue with the old tunnels: backends and policies must still be updated
 		tunnels = f.currentTunnels()
@@ -410,16 +411,18 @@ func (f *Feature) refresh(ctx context.Context) error {
 		return core.OnHost(table), nil
 	})
 
-	// Remove the routes that only the old table used.
-	problems = errors.Join(problems, f.commitTunnels(ctx, tunnels))
-
 	// Ignore a failed write if no port is or was published; the kernel may lack nftables.
 	if writeErr != nil && len(ports) == 0 && !f.open {
 		f.Log.Debug("close the ports of services that ended while no process ran", "error", writeErr)
-		return problems
+		writeErr = nil
 	}
 	f.open = len(ports) > 0 || writeErr != nil // after a failed write, the old ports may still be forwarded
-	return errors.Join(problems, writeErr)
+	if writeErr != nil {
+		return errors.Join(problems, writeErr)
+	}
+
+	// Open the new tunnels, and remove the routes that only the old table used.
+	return errors.Join(problems, f.commitTunnels(ctx, openWithTable(tunnels, hasTable)))
 }
 
 // rereadServices updates f.services for the networks that queueReread has marked. It returns all services, in an order

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // keyTunnels is the local store key of the ingress tunnels, and tunnelsVersion is their format version.
@@ -29,10 +31,46 @@ func (f *Feature) LoadTunnels(ctx context.Context, disk cnm.Store) {
 	if err != nil && !errors.Is(err, cnm.NotFound) {
 		f.Log.Warn("restore: re-creating the tunnels for published service ports", "error", err)
 	}
+
+	if slices.ContainsFunc(tunnels, cnm.IngressTunnel.IsOpen) {
+		tunnels = openWithTable(tunnels, f.kernelHasTable(ctx)) // there is none after a reboot
+	}
+
 	f.Core.LoadSelf(func(self *cnm.Self) { self.IngressTunnels = tunnels })
 }
 
+// kernelHasTable reports whether the kernel has a forwarding table, with any ports.
+func (f *Feature) kernelHasTable(ctx context.Context) bool {
+	anyTable := netstate.Ingress{Ports: make([]netstate.IngressPort, 1)}
+	return f.Core.KernelHas(ctx, core.OnHost(anyTable), false)
+}
+
 func (f *Feature) currentTunnels() []cnm.IngressTunnel { return f.Core.View().Self().IngressTunnels }
+
+// openWithTable returns a copy of the tunnels in which those in use are open if there is a forwarding table, and closed
+// if there is none.
+func openWithTable(tunnels []cnm.IngressTunnel, hasTable bool) []cnm.IngressTunnel {
+	out := slices.Clone(tunnels)
+	for i := range out {
+		out[i].Closed = !out[i].Idle && !hasTable
+	}
+
+	return out
+}
+
+// planInterimTunnels returns the tunnels to use while the forwarding table is rewritten. A tunnel is open only if both the
+// old and the new table have rules for it. Without those rules, the host would route a forwarded connection like any
+// packet, and a firewall would reject it. A dropped SYN is sent again.
+func planInterimTunnels(current, wanted []cnm.IngressTunnel) []cnm.IngressTunnel {
+	out := withRoutesOf(current, wanted)
+	for i, tunnel := range out {
+		isSameAndOpen := func(t cnm.IngressTunnel) bool { return t.Encrypted == tunnel.Encrypted && t.IsOpen() }
+		staysOpen := slices.ContainsFunc(current, isSameAndOpen) && slices.ContainsFunc(wanted, isSameAndOpen)
+		out[i].Closed = !tunnel.Idle && !staysOpen
+	}
+
+	return out
+}
 
 // withRoutesOf returns the wanted tunnels, extended so that they keep the routes of the current ones. The routes must
 // stay until the forwarding table stops using them. Otherwise packets for a tunnel leave by the default route, and Linux
