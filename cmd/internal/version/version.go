@@ -7,6 +7,9 @@ import "runtime/debug"
 // changelog has the same number.
 const Number = "0.11.0"
 
+// Previous is the release before Number. It is the oldest that may share a cluster with this one.
+const Previous = "0.10.0"
+
 // stamp is the version that `make dnet` sets through the linker.
 var stamp string //nolint:gochecknoglobals // the linker writes to nothing else
 
