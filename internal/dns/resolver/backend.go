@@ -25,7 +25,7 @@ func (s *Server) answerLocally(out []byte, q *query, upstreams []Upstream, ra ui
 
 		local, known := localAnswer(out, q, view, s.ttl, ra, limit)
 		if known && view.yields(q) && !s.isIsolated(upstreams) {
-			q.localFlags = flags(local)
+			q.exists = flags(local)&rcodeMask == dns.RcodeSuccess
 			return out, false
 		}
 		return local, known

@@ -131,9 +131,6 @@ func (s *Server) admitted(q *query, v Verdict, usual []Upstream) ([]Upstream, *a
 		a := failure(q, &reason{code: dns.ExtendedErrorCodeBlocked, text: whyRefused})
 		a.rcode = dns.RcodeNameError
 		setFlags(a.wire, flags(a.wire)&^rcodeMask|dns.RcodeNameError)
-		if q.localFlags != 0 { // NXDOMAIN would tell a caching client that a local name's addresses do not exist either
-			setFlags(a.wire, q.localFlags)
-		}
 		return nil, a
 	}
 	if v.Bare {

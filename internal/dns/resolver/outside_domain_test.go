@@ -78,3 +78,36 @@ func TestAliasInOutsideDomain(t *testing.T) {
 		}
 	}
 }
+
+// NXDOMAIN denies all types of a name, so a caching client would forget an alias's addresses.
+func TestAliasUnknownToUpstream(t *testing.T) {
+	records := []resolver.Record{{Name: "db.internal", Addrs: []netip.Addr{netip.MustParseAddr("10.0.0.2")}}}
+	services := []resolver.Service{{Name: "db.internal", Port: "sql", Proto: "tcp", Number: 5432, Targets: []string{"db.internal"}}}
+	soa := record(t, "internal. 60 SOA ns.internal. root.internal. 1 60 60 60 60")
+	upstream := outside(t, func(w dns.ResponseWriter, m *dns.Msg) {
+		reply := new(dns.Msg).SetRcode(m, dns.RcodeNameError)
+		reply.Ns = []dns.RR{soa} // makes the answer cacheable
+		_ = w.WriteMsg(reply)
+	})
+	s := serve(t, resolver.Options{
+		View:      fixed(resolver.NewView(nil, resolver.NewNames(records, services, nil))),
+		Upstreams: through(upstream.upstream()),
+		Forwarder: forwarder(t, resolver.ForwarderOptions{}),
+	})
+
+	for name, want := range map[string]int{
+		"DB.internal":                 dns.RcodeSuccess,
+		"_sql._tcp.db.internal":       dns.RcodeSuccess,
+		"_acme-challenge.db.internal": dns.RcodeNameError,
+		"none.internal":               dns.RcodeNameError,
+	} {
+		for _, kind := range []uint16{dns.TypeHTTPS, dns.TypeTXT, dns.TypeCNAME, dns.TypeANY} {
+			for _, network := range []string{"udp", "udp", "tcp"} { // the second answer comes from the cache
+				reply := s.exchange(t, network, question(name, kind).SetEdns0(1232, false))
+				if reply.Rcode != want || len(reply.Answer) > 0 || reply.IsEdns0() == nil {
+					t.Errorf("%s of %s by %s: want an empty %s, got\n%s", dns.Type(kind), name, network, dns.RcodeToString[want], reply)
+				}
+			}
+		}
+	}
+}

@@ -162,9 +162,8 @@ type query struct {
 	// forgeable is true if this query may be sent upstream from the client's own network namespace, where the client
 	// could forge the answer. The value is passed to the Gate as Answer.Forgeable.
 	forgeable bool
-	// localFlags holds the header flags and response code of the local answer, if the query is forwarded although there is
-	// one. Otherwise it is 0.
-	localFlags uint16
+	// exists is true if the query is forwarded although the view has its name.
+	exists bool
 
 	questionBuffer [maxName + 4]byte
 	nameBuffer     [maxName]byte
@@ -176,7 +175,7 @@ func (q *query) parse(msg []byte) error {
 	q.id, q.flags = binary.BigEndian.Uint16(msg), flags(msg)
 	q.kind, q.class, q.size, q.version = 0, 0, 0, 0
 	q.edns, q.do = false, false
-	q.localFlags = 0
+	q.exists = false
 	q.question, q.name, q.raw = nil, nil, nil
 	number := counts(msg)
 	if number[0] != 1 {
