@@ -1,4 +1,4 @@
-// Package console has the command's standard streams, its status line and progress bars, and the handling of signals.
+// Package console has the command's standard streams, its status line, and the handling of signals.
 package console
 
 import (

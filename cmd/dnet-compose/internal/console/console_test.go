@@ -19,7 +19,7 @@ func TestTerminalShowsAWait(t *testing.T) {
 		c.status.width = func() int { return 24 }
 
 		wait := c.BeginWait()
-		wait.Show("web\x1b[2J is starting")
+		wait.Show("wéb\x1b[2J is starting")
 		time.Sleep(time.Second + redrawTime/2)
 		c.Notef("note\n")
 		wait.Show("db")
@@ -27,7 +27,7 @@ func TestTerminalShowsAWait(t *testing.T) {
 		wait.End()
 
 		erase := func(columns int) string { return "\r" + strings.Repeat(" ", columns) + "\r" }
-		want := strings.Repeat("\rwaiting: web?[2J  (0 s)", 3) + "\rwaiting: web?[2J  (1 s)" + erase(23) + "note\n" +
+		want := strings.Repeat("\rwaiting: w?b[2J i (0 s)", 3) + "\rwaiting: w?b[2J i (1 s)" + erase(23) + "note\n" +
 			"\rwaiting: db (1 s)" + erase(17)
 		if screen.String() != want {
 			t.Errorf("the terminal gets\n%q, want\n%q", screen.String(), want)

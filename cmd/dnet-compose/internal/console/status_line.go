@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 	"unicode"
+
+	"github.com/docker/libnetwork/internal/util/plaintext"
 )
 
 // redrawTime is the interval at which the status line is drawn. A shorter wait shows nothing.
@@ -29,14 +31,14 @@ func (l *statusLine) draw(text, suffix string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	printable := []rune(strings.Map(func(r rune) rune {
-		if r > unicode.MaxASCII || !unicode.IsPrint(r) {
+	narrow := strings.Map(func(r rune) rune {
+		if r > unicode.MaxASCII { // it may take two columns
 			return '?'
 		}
 		return r
-	}, text))
+	}, plaintext.Sanitize(text))
 	room := max(l.width()-1-len(suffix), 0)
-	line := string(printable[:min(len(printable), room)]) + suffix
+	line := narrow[:min(len(narrow), room)] + suffix
 
 	_, _ = fmt.Fprintf(l.terminal, "\r%-*s", l.drawn, line) // the line is only a courtesy
 	l.drawn = max(l.drawn, len(line))

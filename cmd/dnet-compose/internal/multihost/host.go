@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/docker/libnetwork/internal/util/release"
 )
 
 const (
@@ -195,8 +197,8 @@ func (d *Docker) askInTurn(r *http.Request, hosts []*host) (*http.Response, erro
 // that all hosts support.
 func (d *Docker) sendToOldestHost(r *http.Request) (*http.Response, error) {
 	type apiVersion struct {
-		host  *host
-		minor int
+		host   *host
+		number string
 	}
 	versions, err := askAll(r.Context(), d, func(ctx context.Context, h *host) (apiVersion, error) {
 		version := apiVersion{host: h}
@@ -207,8 +209,8 @@ func (d *Docker) sendToOldestHost(r *http.Request) (*http.Response, error) {
 		defer reply.Body.Close() //nolint:errcheck // read only
 
 		_, _ = io.CopyN(io.Discard, reply.Body, 1024) // so that the connection can be used again
-		if _, err := fmt.Sscanf(reply.Header.Get("Api-Version"), "1.%d", &version.minor); err != nil {
-			return version, fmt.Errorf("read the version of Docker's API: %w", err)
+		if version.number = release.Number(reply.Header.Get("Api-Version")); version.number == "" {
+			return version, errors.New("read the version of Docker's API: the reply has none")
 		}
 		return version, nil
 	})
@@ -216,6 +218,6 @@ func (d *Docker) sendToOldestHost(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 
-	oldest := slices.MinFunc(versions, func(a, b apiVersion) int { return a.minor - b.minor })
+	oldest := slices.MinFunc(versions, func(a, b apiVersion) int { return release.Compare(a.number, b.number) })
 	return oldest.host.send(r)
 }

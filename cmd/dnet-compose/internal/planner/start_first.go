@@ -2,13 +2,13 @@ package planner
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/internal/util/release"
 )
 
 // minStopHookAtUpdate is the first Compose that runs a pre_stop hook when it recreates a container.
@@ -17,10 +17,7 @@ const minStopHookAtUpdate = "5.8"
 // runsStopHookAtUpdate reports whether Compose may run a pre_stop hook of a service before it creates the new container.
 // The hook would shut down the old container, which is to serve during a start-first update and after its failure.
 func (p *planner) runsStopHookAtUpdate(service string) bool {
-	hasNumber := strings.Contains(p.ComposeVersion, ".") // some builds report "dev"
-	isKnownToBeOlder := hasNumber && survey.IsVersionBefore(p.ComposeVersion, minStopHookAtUpdate)
-
-	return len(p.project.Services[service].PreStop) > 0 && !isKnownToBeOlder
+	return len(p.project.Services[service].PreStop) > 0 && !release.IsKnownBefore(p.ComposeVersion, minStopHookAtUpdate)
 }
 
 // updatesStartFirst reports whether this command updates a service start-first. --wait=false and --no-start turn that

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/console"
@@ -230,9 +231,13 @@ func (m *dataMove) createVolume(ctx context.Context, data plan.Data) error {
 // and duration.
 func (m *dataMove) sendCopy(ctx context.Context, planned dataCopy) error {
 	began := time.Now()
-	sent := &progressWriter{}
+	sent := &byteCounter{}
+	stopProgress := func() {}
 	if m.Images.ShowsProgress() {
-		sent.bar = m.NewProgressBar(planned.target.Original.Bytes)
+		stopProgress = m.ShowProgress(func() string {
+			return fmt.Sprintf("%s has received %s of about %s of %s", m.to.Name,
+				console.FormatSize(sent.Load()), console.FormatSize(planned.target.Original.Bytes), planned.data)
+		})
 	}
 
 	err := fanout.Pipe(
@@ -244,31 +249,23 @@ func (m *dataMove) sendCopy(ctx context.Context, planned dataCopy) error {
 			return cnm.Wrap(m.to.Name, m.to.Link.Agent.ImportData(ctx, planned.target, archive))
 		},
 	)
-	if sent.bar != nil {
-		sent.bar.Erase()
-	}
+	stopProgress()
 	if err != nil {
 		return err
 	}
 
 	m.Notef("%s: received %s: %.1f MB in %.1f s\n",
-		m.to.Name, planned.data, float64(sent.bytes)/1e6, time.Since(began).Seconds())
+		m.to.Name, planned.data, float64(sent.Load())/1e6, time.Since(began).Seconds())
 
 	return nil
 }
 
-// progressWriter counts the bytes that are written to it, and shows them on a bar unless that is nil.
-type progressWriter struct {
-	bar   *console.ProgressBar
-	bytes int64
-}
+// byteCounter counts the bytes that are written to it.
+type byteCounter struct{ atomic.Int64 }
 
 // Write implements io.Writer.
-func (w *progressWriter) Write(text []byte) (int, error) {
-	w.bytes += int64(len(text))
-	if w.bar != nil {
-		w.bar.Draw(w.bytes)
-	}
+func (c *byteCounter) Write(text []byte) (int, error) {
+	c.Add(int64(len(text)))
 
 	return len(text), nil
 }
