@@ -42,6 +42,8 @@ type fakeHost struct {
 	off, worker        bool
 	// hangs is true if its Docker answers no request.
 	hangs bool
+	// isDaemonStopped is true if its dnet daemon fails every request.
+	isDaemonStopped bool
 	// reinstalls counts how often it was reinstalled.
 	reinstalls int
 	// release is that of its dnet, if that is not the current one.

@@ -94,3 +94,23 @@ func TestPsNotesAnOldNamespace(t *testing.T) {
 		}
 	})
 }
+
+func TestPsNotesWhatCutsOffARunningContainer(t *testing.T) {
+	withSite(t, func(s *fakeSite) {
+		s.Image("host1", "app", "1")
+		s.place("services: {web: {image: app}}", "host1 web;host2 web")
+		s.succeeds("up")
+		if out := s.succeeds("ps"); out != "" {
+			t.Errorf("without a fault, ps prints %s", out)
+		}
+
+		for _, name := range []string{"host1", "host2"} {
+			s.host(name).isDaemonStopped = true
+			s.succeeds("ps", "dnet's daemon on "+name+" did not answer")
+			s.host(name).isDaemonStopped = false
+		}
+
+		s.host("host2").containers[0].NetworkSettings.Networks = nil
+		s.succeeds("ps", `container "app-web-1" on host2 is not connected to network "app_default" of its service`)
+	})
+}

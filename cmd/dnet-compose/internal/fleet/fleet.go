@@ -244,6 +244,7 @@ func (f *Fleet) UseLocalClientsIfLocal(h *Host) {
 	h.Link.Daemon = f.Daemon
 	h.Link.surveyWithoutAgent = nil
 	h.setInfo(f.Self)
+	h.IsDaemonSilent = h.IsDaemonSilent && f.Daemon.Local() // see identifySelf
 }
 
 // DropUnreachable removes the hosts that have an error. errs is in the order of f.hosts.

@@ -34,6 +34,7 @@ func Status(p *project.Project, s survey.Survey, r plan.Request) []string {
 			planner.noteOldNamespace(h, name)
 			planner.noteSuperseded(h, name)
 			planner.noteDetached(h, name)
+			planner.noteMissingNetworks(h, name)
 			planner.noteTakenPorts(h, name)
 		}
 		planner.Include(planner.data.NotePerHostCopies(name))

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,7 +15,7 @@ import (
 
 // This file has the notes of ps on faults that leave every container running.
 
-// noteDownHosts notes the hosts that answer over SSH, but not through the cluster's tunnels.
+// noteDownHosts notes the hosts that answer over SSH, but not through the cluster's tunnels, or whose daemon does not answer.
 func (p *planner) noteDownHosts() {
 	observer := "the other hosts"
 	if i := slices.IndexFunc(p.Cluster.Hosts, func(member httpapi.Host) bool { return member.Self }); i >= 0 {
@@ -25,6 +26,29 @@ func (p *planner) noteDownHosts() {
 		if member := p.FindMember(h); member != nil && member.Status == httpapi.HostDown {
 			p.Note("%s is down in the cluster, so containers on %s cannot reach it; for the cause, run on both hosts: dnet doctor",
 				h.Name, observer)
+		}
+
+		usesDaemon := slices.ContainsFunc(h.Networks, func(n survey.Network) bool { return n.OverlayName() != "" })
+		if h.IsDaemonSilent && usesDaemon {
+			p.Note("dnet's daemon on %s did not answer; if it is stopped, containers there cannot resolve names; "+
+				"to check it, run on that host: dnet doctor", h.Name)
+		}
+	}
+}
+
+// noteMissingNetworks notes a running container that lacks a network of its service, as after "docker network disconnect".
+func (p *planner) noteMissingNetworks(h *survey.Facts, service string) {
+	if p.RolledBackTo(p.project, service) != "" || !p.project.IsPlacedOn(h.Name, service) { // the files do not describe it
+		return
+	}
+
+	for _, key := range slices.Sorted(maps.Keys(p.project.Services[service].Networks)) {
+		network, exists := h.FindNetwork(p.project.Model.Networks[key].Name)
+		for _, c := range h.ContainersOf(p.project, service) {
+			if _, isConnected := c.NetworkSettings.Networks[network.Name]; exists && c.State == "running" && !isConnected {
+				p.Note("container %q on %s is not connected to network %q of its service; to connect it, run: %s",
+					c.Name(), h.Name, network.Name, p.Command("up"))
+			}
 		}
 	}
 }
