@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 )
 
@@ -41,10 +40,6 @@ func (c *fakeContainer) releaseMounts() {
 func (a *fakeAgent) DescribeSources(_ context.Context, q mounted.SourceQuery) (mounted.Sources, error) {
 	a.site.mu.Lock()
 	defer a.site.mu.Unlock()
-
-	if a.host.release != "" && a.host != a.site.hosts[0] {
-		return mounted.Sources{}, agent.ErrOldAgent
-	}
 
 	sources := a.store.DescribeSources(mounted.SourceQuery{Directory: a.host.root + q.Directory, Roots: a.paths(q.Roots)})
 	sources.Entries = withoutPrefix(sources.Entries, a.host.root)

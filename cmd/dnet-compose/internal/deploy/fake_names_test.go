@@ -11,17 +11,11 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// fakeNames is the part of the daemons that is new in 0.10.0.
+// fakeNames is what the daemons know about reservations and superseded data.
 type fakeNames struct {
 	// reservations has those of each service, by NAME.NETWORK. superseded has the list of each network.
 	reservations map[string][]httpapi.Reservation
 	superseded   map[string][]httpapi.Supersession
-}
-
-// upgradeDaemons makes the daemons know reservations and superseded data.
-func (s *fakeSite) upgradeDaemons() *fakeNames {
-	s.names = &fakeNames{reservations: map[string][]httpapi.Reservation{}, superseded: map[string][]httpapi.Supersession{}}
-	return s.names
 }
 
 // serveNames answers a request to a host's dnet. The status is 0 if serveDaemon has to.
@@ -35,19 +29,8 @@ func (s *fakeSite) serveNames(h *fakeHost, r *http.Request, body []byte) (status
 	}
 
 	switch strings.TrimSpace(r.Method + " " + kind + " " + topic) {
-	case "GET openapi.json":
-		return 200, json.RawMessage(`{"components": {"schemas": {
-			"BalancedService": {"properties": {"reservations": {}}}, "Network": {"properties": {"superseded": {}}}}}}`)
-	case "GET hosts":
-		hosts, _ := s.members(h)
-		for i := range hosts {
-			hosts[i].Release = "0.10.0"
-		}
-		return 200, hosts
 	case "GET networks":
 		return 200, s.listOverlays()
-	case "GET services":
-		return 200, []httpapi.Endpoint{}
 	case "GET balanced-services":
 		return 200, s.listReserved()
 	case "DELETE networks":

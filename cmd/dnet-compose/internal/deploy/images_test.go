@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/record"
 	"github.com/docker/libnetwork/test/deploy/story"
@@ -189,12 +188,12 @@ func TestImageThatNoHostMayGet(t *testing.T) {
 // withEachKindOfRecord runs a test on hosts that store their records, that cannot, and that lose them whenever the
 // test calls mayForget.
 func withEachKindOfRecord(t *testing.T, test func(s *fakeSite, mayForget func())) {
-	for _, kind := range []string{"records", "old agents", "no records"} {
+	for _, kind := range []string{"records", "no state directories", "no records"} {
 		t.Run(kind, func(t *testing.T) {
 			withSite(t, func(s *fakeSite) {
-				if kind == "old agents" {
-					s.host("host2").images.recordErr = agent.ErrOldAgent
-					s.host("host3").images.recordErr = agent.ErrOldAgent
+				if kind == "no state directories" {
+					s.host("host2").images.recordErr = os.ErrPermission
+					s.host("host3").images.recordErr = os.ErrPermission
 				}
 
 				test(s, func() {

@@ -74,11 +74,6 @@ func TestChangedMountsRecreate(t *testing.T) {
 				s.must(os.RemoveAll(filepath.Join(h.root, "state")))
 			}
 		}},
-		{name: "an agent of 0.7.0", change: func(s *fakeSite) { s.hosts[1].release = "0.7.0" }},
-		{name: "a file, with an agent of 0.7.0", want: recreatesBoth, change: func(s *fakeSite) {
-			s.hosts[1].release = "0.7.0"
-			s.Write("host1", "secret", "two")
-		}},
 		{name: "a file that is reverted after a restart", want: recreatesBoth, change: func(s *fakeSite) {
 			s.Write("host1", "secret", "two")
 			s.succeeds("restart")

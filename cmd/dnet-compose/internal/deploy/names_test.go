@@ -42,7 +42,6 @@ func TestVIPIsReservedFromUpToDown(t *testing.T) {
 	const web, api, db = "web: {image: app}", "api: {image: app}", "db: {image: app}"
 
 	withSite(t, func(s *fakeSite) {
-		s.upgradeDaemons()
 		s.Image("host1", "app", "1")
 		s.place("services: {"+web+","+api+","+db+"}", "host1 web api db;host2 web api")
 		s.succeeds("up --dry-run", "would reserve service web.app_default")
@@ -74,12 +73,12 @@ func TestVIPIsReservedFromUpToDown(t *testing.T) {
 	})
 }
 
-func TestUpgradeReservesAndRecreatesNothing(t *testing.T) {
+func TestUpAddsAMissingReservationAndRecreatesNothing(t *testing.T) {
 	withSite(t, func(s *fakeSite) {
 		s.place(withPort("80"), replicas)
 		s.releaseImages("1")
 
-		s.upgradeDaemons()
+		clear(s.names.reservations)
 		s.succeeds("up", "changed: none")
 		s.did("reserve web")
 	})
@@ -87,10 +86,9 @@ func TestUpgradeReservesAndRecreatesNothing(t *testing.T) {
 
 func TestDownLeavesAnotherProjectsVIP(t *testing.T) {
 	withSite(t, func(s *fakeSite) {
-		names := s.upgradeDaemons()
 		s.place("services: {web: {image: app}, db: {image: app}}", "host1 web db;host2 web")
 		s.releaseImages("1")
-		names.reservations["web.app_default"] = append(names.reservations["web.app_default"], httpapi.Reservation{Owner: "compose.blog"})
+		s.names.reservations["web.app_default"] = append(s.names.reservations["web.app_default"], httpapi.Reservation{Owner: "compose.blog"})
 
 		s.succeeds("down web")
 		s.wantReserved("web:compose.blog")
@@ -102,7 +100,6 @@ func TestLinkFollowsTheVIP(t *testing.T) {
 		client: {image: app, links: ["web:api", "web:shared", "db:sql"]}}`
 
 	withSite(t, func(s *fakeSite) {
-		s.upgradeDaemons()
 		s.Image("host1", "app", "1")
 		s.place(services, "host1 web db client;host2 web")
 
@@ -132,7 +129,6 @@ func TestUpWarnsOfAnAliasBesideANewVIP(t *testing.T) {
 
 func TestMoveSupersedesTheOldHost(t *testing.T) {
 	withSite(t, func(s *fakeSite) {
-		s.upgradeDaemons()
 		s.deployDatabase()
 		s.wantSuperseded("")
 
@@ -161,7 +157,6 @@ func TestLostHostReturnsWithItsDatabase(t *testing.T) {
 
 	for _, writes := range []bool{false, true} {
 		withSite(t, func(s *fakeSite) {
-			s.upgradeDaemons()
 			s.deployDatabase()
 			s.Power("host2", false)
 			s.place(databaseOfApp, afterTheMove)
@@ -187,7 +182,6 @@ func TestLostHostReturnsWithItsDatabase(t *testing.T) {
 
 func TestReplicasAreNeverSuperseded(t *testing.T) {
 	withSite(t, func(s *fakeSite) {
-		s.upgradeDaemons()
 		s.moveDatabase()
 
 		s.place(databaseOfApp, "host1 db;host2 db;host3")
@@ -198,7 +192,6 @@ func TestReplicasAreNeverSuperseded(t *testing.T) {
 
 func TestUpRestartsAContainerWithoutItsEndpoint(t *testing.T) {
 	withSite(t, func(s *fakeSite) {
-		s.upgradeDaemons()
 		s.place(withPort("80"), replicas)
 		s.releaseImages("1")
 

@@ -57,7 +57,7 @@ func TestServiceKeepsItsVIPOnOneHost(t *testing.T) {
 		s.cycled("host3 stops web; host1 starts web")
 		s.publishes("host1", "web 82:80/tcp")
 
-		s.host("host1").containers = nil // as after down
+		s.succeeds("down")
 		s.succeeds("up")
 		s.publishes("host1", " ")
 	})

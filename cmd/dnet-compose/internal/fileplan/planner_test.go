@@ -121,7 +121,6 @@ func TestFileChecks(t *testing.T) {
 		},
 		{name: "missing here", steps: steps{withCopy, withoutOriginal}, refusal: "| tar -C /srv/app -xpf - ./conf"},
 		{name: "a writer", steps: steps{withCopy, withWriter}, warning: "container app-editor-1 may write"},
-		{name: "an old agent", steps: steps{withCopy, func(s *surveytest.Site) { s.B.Files.State = "" }}, warning: "keeps no copy"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			s := surveytest.NewSite()

@@ -17,16 +17,14 @@ func TestSendFromFilteringHost(t *testing.T) {
 
 	for name, test := range map[string]struct {
 		// shared has each receiver's SharedLayers.
-		shared      []int
-		isOld, cuts bool
+		shared []int
+		cuts   bool
 		// exported and received list the files of each export, and those of the first receiver.
 		exported, received string
-		downloads          int
 	}{
 		"a first image":   {shared: []int{0}, exported: "A B manifest;", received: "A B manifest"},
 		"a release":       {shared: []int{2}, exported: "manifest;A manifest;", received: "A manifest"},
 		"a new host":      {shared: []int{2, 0}, exported: "manifest;A B manifest;", received: "A manifest"},
-		"an old host":     {shared: []int{2}, isOld: true, received: "A manifest", downloads: 2},
 		"a broken export": {shared: []int{0}, cuts: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -44,10 +42,6 @@ func TestSendFromFilteringHost(t *testing.T) {
 				return bytes.NewReader(archive)
 			})
 			transfer.From.Export = func(ctx context.Context, id string, selection Selection, to io.Writer) error {
-				if test.isOld {
-					return errors.ErrUnsupported
-				}
-
 				var sent bytes.Buffer
 				err := onHost.From.WriteSelection(ctx, id, selection, &sent)
 				if err == nil {
@@ -70,7 +64,7 @@ func TestSendFromFilteringHost(t *testing.T) {
 				t.Fatalf("the transfer ends with %v", err)
 			}
 			received := strings.Join(fakes[0].files, " ")
-			if !test.cuts && (exported != test.exported || received != test.received || downloads != test.downloads) {
+			if !test.cuts && (exported != test.exported || received != test.received || downloads > 0) {
 				t.Errorf("exported %q, received %q, and downloaded all %d times", exported, received, downloads)
 			}
 		})

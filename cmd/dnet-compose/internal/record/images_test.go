@@ -7,7 +7,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/projecttest"
 )
@@ -37,7 +36,6 @@ func TestRecordOfImagesIsNeverSilentlyOutdated(t *testing.T) {
 		want string
 	}{
 		"a working host":           {hasOlder: true, localErr: syscall.EIO, want: "new false false"},
-		"an old agent":             {readErr: agent.ErrOldAgent, writeErr: agent.ErrOldAgent, want: "new false false"},
 		"no state directory":       {readErr: fs.ErrPermission, writeErr: fs.ErrPermission, want: "new false false"},
 		"none here either":         {writeErr: fs.ErrPermission, localErr: fs.ErrPermission, want: " false true"},
 		"an older record stays":    {hasOlder: true, writeErr: syscall.EIO, want: "old true false"},

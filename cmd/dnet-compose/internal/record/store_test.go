@@ -7,7 +7,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/projecttest"
@@ -62,7 +61,6 @@ func TestWhichHostsKeepTheRecord(t *testing.T) {
 		"the administrators": {func(*site) {}, "[a b]"},
 		"an unlisted local":  {func(s *site) { s.fleet.Hosts = s.fleet.Hosts[1:] }, "[b a]"},
 		"without an agent":   {func(s *site) { s.fleet.FindHost("b").Link.Agent = nil }, "[a]"},
-		"with an old agent":  {func(s *site) { s.agents["b"].readErr = agent.ErrOldAgent }, "[a]"},
 		"an unreadable part": {func(s *site) { s.agents["b"].readErr = syscall.EIO }, "[a]"},
 		"of another cluster": {func(s *site) { s.fleet.FindHost("b").ID = "stranger" }, "[a]"},
 		"a damaged part":     {func(s *site) { s.agents["b"].blobs[versions.PartBlob] = []byte("{") }, "[a b]"},
