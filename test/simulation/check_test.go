@@ -15,6 +15,13 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
+// Key prefixes in the cluster store.
+const (
+	hostKeys     = "global/host/"
+	networkKeys  = "global/network/"
+	endpointKeys = "global/endpoint/"
+)
+
 // This file has the checks that hold at any time. They compare the kernels, the DNS answers and the store with the specs of the
 // containers, and use no code that the product evaluates policies or names with.
 

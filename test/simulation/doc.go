@@ -2,8 +2,8 @@
 // policies come and go while hosts fail, restart, join and are removed, a disk fills up, and the store lags, loses quorum and is
 // restored. In some seeds, the round trip between two hosts takes up to 300 ms.
 //
-// A history has 3 to 30 hosts, whose watches lag by different amounts. A third of the histories have a host in the format of
-// 0.3.0, half have floating addresses, a third a full disk, and a quarter distant hosts. "make test" runs 80 seeds.
+// A history has 3 to 30 hosts, whose watches lag by different amounts. Half of the histories have
+// floating addresses, a third a full disk, and a quarter distant hosts. "make test" runs 80 seeds.
 //
 // Whenever a kernel has changed, it checks that no address or name has two holders, and that no policy, VIP or DNS name gives a
 // container the rights of an earlier holder of its address, also if the address has returned on a wrong prediction. A reachable container must have every policy that was confirmed before

@@ -154,8 +154,8 @@ func (e event) lagOf(prefix string) time.Duration {
 // history is all that a seed fixes.
 type history struct {
 	hosts int
-	// previous is the host that has the previous release's record format; -1 for none.
-	previous int
+	// upgraded is the host that the event upgradeHost restarts. With -1, that is the first host.
+	upgraded int
 	// distances has the round-trip time that each distant host adds, from start to end.
 	distances map[int]time.Duration
 	events    []event
@@ -190,7 +190,7 @@ func (g *generator) take(list *[]event) event {
 const maxHosts = 30
 
 func generate(seed uint64) history {
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), history: history{previous: -1}}
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), history: history{upgraded: -1}}
 	// The cost grows with the square of the size, so large clusters are rare.
 	switch n := g.IntN(200); {
 	case n == 0:
@@ -204,7 +204,7 @@ func generate(seed uint64) history {
 		g.members = append(g.members, i)
 	}
 	if g.oneIn(3) {
-		g.previous = g.IntN(g.hosts)
+		g.upgraded = g.IntN(g.hosts)
 	}
 	for _, k := range faultKinds() {
 		if g.oneIn(3) {
@@ -337,7 +337,7 @@ func (g *generator) addFault(k kind) {
 	case stopDaemon, killDaemon, powerOff:
 		recovery.kind = startDaemon
 	case upgradeHost:
-		e.host = max(g.previous, 0)
+		e.host = max(g.upgraded, 0)
 	case joinHost:
 		e.host = g.hosts + g.count(joinHost)
 		if e.host >= maxHosts {

@@ -47,7 +47,7 @@ func extend(seed uint64, base history) history {
 		}
 		if floating && i > 1 && (len(g.objects) == 0 || g.oneIn(8)) {
 			g.stepFloating(i)
-			if !disk && g.previous < 0 && g.oneIn(2) {
+			if !disk && g.upgraded < 0 && g.oneIn(2) { // another condition would change the histories of the fixed seeds
 				g.addOutage()
 			}
 		}

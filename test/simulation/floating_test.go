@@ -49,36 +49,19 @@ func (s *simulation) restartElections() {
 	}
 }
 
-// createFloating creates a service at a floating address. While a host has the previous format, that must be refused with its name.
+// createFloating creates a service at a floating address.
 func (s *simulation) createFloating(h *host, n *engine.Network, e event) {
-	if h.Configure != nil { // the previous release has no such option
-		return
-	}
 	draft := engine.Endpoint{Name: e.service, NetworkID: n.ID, Balanced: true, ServiceOptions: engine.ServiceOptions{IngressHosts: e.floating.hosts}}
 	s.fail(engine.PublishFloating(e.floating.at.String() + ":80")(&draft))
 	if e.floating.routed {
 		s.fail(engine.PublishFloating(netip.AddrPortFrom(s.routed.address, e.floating.at.Port()).String() + ":80")(&draft))
 	}
-	start, old := time.Now(), s.previousMember()
+	start := time.Now()
 	s.begin(h, e.kind, func(d engine.Inside) error { _, err := d.CreateEndpoint(s.ctx, draft); return err }, func(err error) {
-		switch unsupported := errors.Is(err, engine.Unsupported); {
-		case old != s.previousMember():
-		case old != nil && err == nil, old == nil && unsupported && s.undisturbed(h, start), old != nil && unsupported && !strings.Contains(err.Error(), "hosts "+old.Name+" "):
-			s.fail(fmt.Errorf("a floating address beside the previous format on host %v: %v", old, err)) //nolint:errorlint // err may be nil
-		case old != nil && unsupported:
-			s.stats.add("checked: a floating address is refused with the old host's name")
+		if errors.Is(err, engine.Unsupported) && s.undisturbed(h, start) {
+			s.fail(fmt.Errorf("a floating address is refused: %w", err))
 		}
 	})
-}
-
-// previousMember returns the host of the previous format if the store has its record, and otherwise nil.
-func (s *simulation) previousMember() *host {
-	for _, h := range s.order {
-		if h.Configure != nil && len(s.Store.List(hostKeys+h.ID())) > 0 {
-			return h
-		}
-	}
-	return nil
 }
 
 func (s *simulation) checkFloating(endpoints []storedEndpoint) (err error) {

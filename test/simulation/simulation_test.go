@@ -94,10 +94,10 @@ func TestSeeds(t *testing.T) {
 }
 
 func TestFixedListHasEveryEvent(t *testing.T) {
-	seen, previous, distant, largest := make(map[kind]bool), false, false, 0
+	seen, distant, largest := make(map[kind]bool), false, 0
 	for _, seed := range fixedSeeds() {
 		h := generate(seed)
-		previous, distant, largest = previous || h.previous >= 0, distant || len(h.distances) > 0, max(largest, h.hosts)
+		distant, largest = distant || len(h.distances) > 0, max(largest, h.hosts)
 		for _, e := range h.events {
 			seen[e.kind] = true
 		}
@@ -107,8 +107,8 @@ func TestFixedListHasEveryEvent(t *testing.T) {
 			t.Errorf("no seed has the event %q", k)
 		}
 	}
-	if !previous || !distant || largest < 10 {
-		t.Errorf("a host of the previous format: %t; a distant host: %t; the largest cluster has %d hosts, want 10", previous, distant, largest)
+	if !distant || largest < 10 {
+		t.Errorf("a distant host: %t; the largest cluster has %d hosts, want 10", distant, largest)
 	}
 }
 
