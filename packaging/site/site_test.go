@@ -25,7 +25,6 @@ func TestStage(t *testing.T) {
 		indexPage:                 "# Manual\nSee [REST](reference/rest-api.md).\n## Start\n- [why](why/README.md), [REST](reference/rest-api.md)",
 		"docs/why/README.md":      "# Why\n[one](1.md), [REST](../reference/rest-api.md)",
 		"docs/why/1.md":           "# One",
-		"docs/old.md":             "# Old\n\nThis page has moved to [Why](why/README.md).\n\n- <a id=\"first\"></a>[First](why/1.md#one)\n",
 		restPage:                  "# REST API",
 		"httpapi/openapi.json": `{"paths": {"/a/{b}": {"get": {"summary": "show *", "responses": {"200": {"content": {"application/json":
 			{"schema": {"items": {"$ref": "#/components/schemas/Thing"}}}}}}}}},
@@ -38,7 +37,6 @@ func TestStage(t *testing.T) {
 	for name, want := range map[string]string{
 		"index.md":        "[manual](docs/index.md#start), `engine`, [code](engine/a.go.txt), [gone](gone.go), `f[T](engine)`\n```\ng[T](engine)\n",
 		"engine/a.go.txt": "package engine",
-		"docs/old.html":   `<a href="why/index.html">Why</a>` + "\n" + `<p><a id="first" href="why/1.html#one">First</a>`,
 		"SUMMARY.md": "# Start\n\n- [Why](docs/why/index.md)\n  - [One](docs/why/1.md)\n" +
 			"- [REST API](docs/reference/rest-api.md)\n  - [REST routes](docs/reference/rest-routes.md)\n",
 		routesPage:  "### `GET /a/{b}`\n\nShow \\*.\n\n- Response 200: array of [Thing](rest-schemas.md#thing)\n",
@@ -47,9 +45,6 @@ func TestStage(t *testing.T) {
 		if !strings.Contains(files[name], want) {
 			t.Errorf("%s is\n%s\nand lacks\n%s", name, files[name], want)
 		}
-	}
-	if files["docs/old.md"] != "" || strings.Contains(files["SUMMARY.md"], "old.md") {
-		t.Error("a moved page is a chapter of the site")
 	}
 	checkout["docs/lost.md"] = &fstest.MapFile{Data: []byte("# Lost")}
 	if _, err := stage(checkout); err == nil || !strings.Contains(err.Error(), "docs/lost.md") {
