@@ -74,17 +74,11 @@ func Previous(t testing.TB) string {
 	return released(t, "LIBNETWORK_PREVIOUS_PROGRAMS")
 }
 
-// FirstRecord is like Previous, but returns the programs of release 0.8.0. Its dnet compose keeps a project's record in the
-// first format, and is the baseline of the goal for a release's time.
+// FirstRecord is like Previous, but returns the programs of release 0.8.0. They serve only to write a project's record in the
+// first format, which every later release must open.
 func FirstRecord(t testing.TB) string {
 	t.Helper()
 	return released(t, "LIBNETWORK_FIRST_RECORD_PROGRAMS")
-}
-
-// Older is like Previous, but returns the programs of release 0.5.0.
-func Older(t testing.TB) string {
-	t.Helper()
-	return released(t, "LIBNETWORK_OLDER_PROGRAMS")
 }
 
 func released(t testing.TB, variable string) string {

@@ -59,8 +59,9 @@ func TestGeneratedHistories(t *testing.T) {
 	t.Log(tally)
 }
 
-// TestRollbackAfterUpgradeFromAnotherHost deploys twice with release 0.8.0, and once without a change after the
-// upgrade. The deploying host then loses its power, and another host, which has no files, rolls back.
+// TestRollbackAfterUpgradeFromAnotherHost proves that a project's record of the first format still opens. It deploys twice
+// with release 0.8.0, stops all daemons for the upgrade, and deploys once without a change. The deploying host then loses its
+// power, and another host, which has no files, rolls back.
 func TestRollbackAfterUpgradeFromAnotherHost(t *testing.T) {
 	kerneltest.NeedLong(t)
 	const showVersion = "docker exec store-web-1 cat /version /motd"
@@ -73,7 +74,7 @@ func TestRollbackAfterUpgradeFromAnotherHost(t *testing.T) {
 	p.run("echo second >motd; dnet compose up")
 	p.each(showVersion, "second two|second two|second two")
 
-	upgrade(t, p.fleet...)
+	upgradeTogether(t, p.fleet)
 	first.Await(t, `test "$(dnet cluster ls --format json | grep -c '"etcd": *"running"')" = 3`)
 	p.run("dnet compose up", "changed: none;")
 	p.run("test ! -e /var/lib/dnet-compose/projects/store/state/versions")
@@ -87,21 +88,6 @@ func TestRollbackAfterUpgradeFromAnotherHost(t *testing.T) {
 			t.Errorf("%s runs %q, want %q", h.Name, now, before)
 		}
 	}
-
-	// Release 0.8.0 can still deploy the project, and the record follows it.
-	check(t, first.PowerOn())
-	check(t, first.AwaitDocker())
-	first.Await(t, "dnet cluster wait")
-
-	previous := "PATH=" + binaries.FirstRecord(t) + ":$PATH; "
-	for _, version := range []string{"three", "four"} {
-		image(t, first, "box:1", version)
-		p.run(previous + "dnet compose up")
-	}
-	p.each(showVersion, "four second|four second|four second")
-
-	p.run("dnet compose rollback web")
-	p.each(showVersion, "second three|second three|second three")
 }
 
 // TestLifeWithoutFiles rolls back, restarts and removes a project from a host that has none of its files. The project

@@ -33,6 +33,21 @@ func upgrade(t testing.TB, hosts ...*host) {
 	}
 }
 
+// upgradeTogether stops all daemons before it starts the new ones, which works from any release.
+func upgradeTogether(t testing.TB, hosts []*host) {
+	for _, h := range hosts {
+		check(t, h.StopDnet(syscall.SIGTERM))
+		install(t, h, binaries.Dir(t, programNames()...))
+	}
+
+	for _, h := range hosts {
+		check(t, h.StartDnet(testhost.ProgramsDir))
+	}
+	for _, h := range hosts {
+		h.Await(t, "dnet cluster wait")
+	}
+}
+
 // deployedBy returns the project "store", deployed on three hosts by the programs of an earlier release.
 func deployedBy(t testing.TB, programs string) project {
 	p := project{newFleet(t, 3, func(h *host) { install(t, h, programs) }), t, "store"}

@@ -147,14 +147,14 @@ type timedRelease struct {
 // BenchmarkGoalRelease times a one-line release and its rollback, from a laptop to three hosts at once, with containerd's store. The
 // dnet compose of the previous release takes turns with the current one, which also deploys a large image.
 func BenchmarkGoalRelease(b *testing.B) {
-	const releaseGoal, largeGoal, rollbackGoal = 0.67, 1.15, 0.6
+	const releaseGoal, largeGoal, rollbackGoal = 1.1, 1.15, 1.1
 
 	hosts := newRelease(b, 3, withContainerdStore(1, 2, 3)).fleet
 	installBuildx(b, hosts[0])
 	laptop := newLaptop(b, hosts)
 	check(b, os.CopyFS(filepath.Join(laptop.Dir, "previous"), os.DirFS(binaries.Previous(b))))
 
-	previous := &timedRelease{name: "previous", dnet: "/var/lib/previous/dnet"}
+	previous := &timedRelease{name: "previous", dnet: "/var/lib/previous/dnet", option: " monitor=1s"}
 	small := &timedRelease{name: "small", dnet: "dnet", option: " monitor=1s"}
 	large := &timedRelease{name: "large", dnet: "dnet", option: " monitor=1s", megabytes: 300}
 	ways := []*timedRelease{previous, small, large}

@@ -90,7 +90,7 @@ func comparePaths(b *testing.B) []string {
 	r.byHand()
 	for scene := range strings.SplitSeq(*pathScenes, ",") {
 		kind, cached := strings.CutSuffix(scene, "-cached")
-		settings := map[bool]string{true: "flowcache = true\n"}[cached] // earlier releases refuse the key
+		settings := map[bool]string{true: "flowcache = true\n"}[cached]
 		build, known := map[string]func(){
 			"dnet": func() { r.plain(scene, settings) }, "full": func() { r.plain(scene, "disablefastpath = true\n") },
 			"iptables": func() { r.daemons(1, settings+"firewallbackend = 'iptables'\n")[0].single(scene) },

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/test/scenario/model"
 )
 
@@ -188,10 +187,6 @@ func (l *lab) askWhy(p model.Probe, agrees func(outcome string) bool) error {
 	}
 	q := httpapi.Question{From: from, To: cmp.Or(l.bareName(p), r.to.Addr().String()), Port: int(r.to.Port()), Protocol: p.Protocol(), Connect: new(true)}
 	e, err := h.api.Why(l.ctx, q)
-	if errors.Is(err, cnm.Unsupported) { // the host runs the previous release
-		q.Connect = nil
-		e, err = h.api.Why(l.ctx, q)
-	}
 	if err != nil || agrees(e.Outcome) {
 		return err
 	}

@@ -130,7 +130,7 @@ func (h *host) start() error {
 		backend = "iptables"
 	}
 	settings := fmt.Appendf(nil, "[daemon]\nfirewallbackend = %q\ndisablefastpath = %t\n", backend, h.FullPath)
-	if h.FlowCache { // an earlier release would refuse the key
+	if h.FlowCache {
 		settings = append(settings, "flowcache = true\n"...)
 	}
 	if h.ConnectionLimit > 0 {

@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/test/scenario/model"
 )
 
-// newerOption is one way to ask for an option that needs record format 5.
-type newerOption struct {
+// serviceRequest is one way to ask for a service with a floating address or a range of ports.
+type serviceRequest struct {
 	// command is typed on h3. If it is empty, a Docker container on h1 has labels instead.
 	command, labels string
 	// file is the content of the file that the command applies.
@@ -23,8 +23,8 @@ type newerOption struct {
 	service, address string
 }
 
-func newerOptions() []newerOption {
-	return []newerOption{
+func serviceRequests() []serviceRequest {
+	return []serviceRequest{
 		{service: "four", address: "192.0.2.100:443", command: "service create --floating --publish 192.0.2.100:443:80 --publish-on h3 four.shop"},
 		{service: "six", address: "[2001:db8::100]:443", command: "service create --floating --publish [2001:db8::100]:443:80 six.shop"},
 		{service: "range", address: "192.0.2.3:10080", command: "service create --publish 10016-10080:16-80 range.shop"},
@@ -37,9 +37,8 @@ func newerOptions() []newerOption {
 	}
 }
 
-// The previous release supports the options of record format 5. So a host of that release must accept floating addresses and
-// services with more than 64 ports, from commands, from files, and from another host's labels. All of them must survive its
-// upgrade.
+// A host of the previous release must accept floating addresses and services with more than 64 ports, from commands, from
+// files, and from another host's labels. All of them must survive its upgrade.
 func TestOptionsBesidePreviousRelease(t *testing.T) {
 	l, must := mixedLab(t, []model.Host{{Runtime: model.Docker}, {IPTables: true}, {}}, 3)
 	docker, old, network := l.host(1), l.host(3), secretNet
@@ -50,7 +49,7 @@ func TestOptionsBesidePreviousRelease(t *testing.T) {
 	_, err := docker.engine("docker network create " + docker.networkFlags("shop") + " shop")
 	must(err)
 	served := make(map[string]string) // containers by address
-	for _, o := range newerOptions() {
+	for _, o := range serviceRequests() {
 		served[o.address] = o.service + "1"
 		if o.command == "" {
 			must(docker.runLabeled(o))
@@ -99,7 +98,7 @@ func (h *host) startBackend(service string) error {
 }
 
 // runLabeled starts the Docker container SERVICE1, whose labels declare a service.
-func (h *host) runLabeled(o newerOption) error {
+func (h *host) runLabeled(o serviceRequest) error {
 	name := o.service + "1"
 	pid, err := h.engine(fmt.Sprintf(`docker run --detach --name %s --network shop --label dnet.service=%s %s --cgroup-parent /%s/%s busybox /busybox sleep 1000000 >/dev/null
 		docker inspect --format '{{.State.Pid}}' %[1]s`, name, o.service, o.labels, h.lab.cgroup(), h))

@@ -58,7 +58,7 @@ func TestWrittenPortHolder(t *testing.T) {
 		other.says(warning, "apply -f cache.yaml"),
 		other.dnet("service", "create", "beta.shop"), other.says(warning, "service update --publish 8080:80 beta.shop"),
 		other.dnet("container", "create", "alpha1"), other.says(warning, "network connect shop alpha1 --service alpha --publish-service 8080:80"),
-		docker.runLabeled(newerOption{service: "app", labels: "--label dnet.service.publish=8080:80,9090:80"}),
+		docker.runLabeled(serviceRequest{service: "app", labels: "--label dnet.service.publish=8080:80,9090:80"}),
 	))
 	must(l.awaitHolder(8080, "prod1", "app"))
 	must(other.says(`held by service "prod.shop"; service "app.shop" gets it`, "doctor"))
@@ -80,6 +80,6 @@ func TestWrittenPortHolder(t *testing.T) {
 	must(l.await("the port is kept", func(context.Context) error {
 		return other.says(`is kept for service "app.shop"`, "why outside host:9090")
 	}))
-	must(docker.runLabeled(newerOption{service: "app", labels: "--label dnet.service.publish=9090:80"}))
+	must(docker.runLabeled(serviceRequest{service: "app", labels: "--label dnet.service.publish=9090:80"}))
 	must(l.awaitHolder(9090, "app1", "app"))
 }

@@ -17,7 +17,7 @@ func TestWrittenPreferLocal(t *testing.T) {
 	must(l.step(0, secretNet))
 	_, err := docker.engine("docker network create " + docker.networkFlags("shop") + " shop")
 	must(err)
-	must(docker.dnet("service", "create", "--prefer-local", "early.shop")) // the previous release has the option
+	must(docker.dnet("service", "create", "--prefer-local", "early.shop")) // while h2 runs the previous release
 	must(other.upgrade())
 	_, err = docker.api.WaitCluster(l.ctx, l.lifetime)
 	must(err)
@@ -26,7 +26,7 @@ func TestWrittenPreferLocal(t *testing.T) {
 	sandbox, err := other.api.Sandbox(l.ctx, "far")
 	must(err)
 	must(l.serve(model.Source{Container: "far", Host: other.number}, "far", other.path(sandbox.Key)))
-	must(docker.runLabeled(newerOption{service: "web", labels: "--label dnet.service.publish=8080:80 --label dnet.service.prefer-local=true"}))
+	must(docker.runLabeled(serviceRequest{service: "web", labels: "--label dnet.service.publish=8080:80 --label dnet.service.prefer-local=true"}))
 	wantOnly := func(h *host, container string) {
 		t.Helper()
 		address := fmt.Sprint(lanAddress(h.number, false), ":8080")

@@ -30,7 +30,7 @@ func TestWrittenRoundRobinAndWaitingClient(t *testing.T) {
 	_, err := docker.engine("docker network create " + docker.networkFlags("shop") + " shop")
 	must(err)
 	must(docker.dnet("policy", "create", "db.shop", "--to", "app=db", "--from", "app=client"))
-	must(docker.runLabeled(newerOption{service: "db", labels: "--label app=db --label dnet.service.endpoint-mode=dnsrr"}))
+	must(docker.runLabeled(serviceRequest{service: "db", labels: "--label app=db --label dnet.service.endpoint-mode=dnsrr"}))
 	address, err := docker.engine("docker inspect --format '{{.NetworkSettings.Networks.shop.IPAddress}}' db1")
 	must(err)
 

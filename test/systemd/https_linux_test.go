@@ -225,13 +225,6 @@ func TestTraefik(t *testing.T) {
 			t.Error("an update across hosts fails more requests than one on Docker's own socket")
 		}
 	})
-	stage(t, "downgrade", func(t *testing.T) { // release 0.5.0 must not serve its REST API on the socket that systemd has kept
-		first.download(t, "LIBNETWORK_OLDER_DEB")
-		first.Run(t, "sed -i /^dockerapi/d /etc/default/libnetwork.toml; dpkg -i libnetwork-dnet_test.deb; dnet info")
-		if out, err := first.try("curl -sS -m 5 --unix-socket " + clusterSocket + " http://dnet/info"); err == nil {
-			t.Errorf("the socket answers: %s", out)
-		}
-	})
 }
 
 // update replaces the web containers' image three times, and returns the number of failed requests.

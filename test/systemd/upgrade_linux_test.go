@@ -18,20 +18,19 @@ import (
 const (
 	upgradePage = "docs/operations/upgrade.md"
 	// previousRelease is the version of the package in LIBNETWORK_PREVIOUS_DEB.
-	previousRelease = "0.9.0"
+	previousRelease = "0.10.0"
 	recordCopy      = "/var/lib/libnetwork/record-copies/" + previousRelease + ".db"
 )
 
-// TestUpgrade starts the guide's application on release 0.5.0. Under load, it then follows the upgrade page: up to the
-// previous release, up to this one, back, and up again. The same connections must stay open throughout.
+// TestUpgrade starts the guide's application on the previous release. Under load, it then follows the upgrade page: up to
+// this release, back, and up again. The same connections must stay open throughout.
 func TestUpgrade(t *testing.T) {
-	c := &upgrades{cluster: newCluster(t, "LIBNETWORK_OLDER_DEB", "docker", "docker", "podman")}
+	c := &upgrades{cluster: newCluster(t, "LIBNETWORK_PREVIOUS_DEB", "docker", "docker", "podman")}
 	publish := c.useRepository(t, "LIBNETWORK_PREVIOUS_DEB")
 	before := c.traces(t)
 	c.install(t)
 	stage(t, "under load", func(t *testing.T) {
 		c.connectAll(t)
-		t.Run("up to the previous release", func(t *testing.T) { c.change(t, "Upgrade", "LIBNETWORK_PREVIOUS_DEB") })
 		c.restrict(t)
 		layouts := c.layouts(t)
 		publish("LIBNETWORK_DEB")
