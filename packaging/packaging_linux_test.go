@@ -200,7 +200,7 @@ func TestVersions(t *testing.T) {
 		t.Skip("there is no dpkg-deb, which comes with Debian only")
 	}
 	const script = `
-		mkdir -p "$1/scripts" "$1/test" "$1/cmd/internal/version"; cp ../scripts/version "$1/scripts"; cd "$1"; touch test/results.txt
+		mkdir -p "$1/scripts" "$1/cmd/internal/version"; cp ../scripts/version "$1/scripts"; cd "$1"
 		export GIT_CONFIG_GLOBAL=/dev/null GIT_AUTHOR_NAME=a GIT_AUTHOR_EMAIL=a@example.com GIT_COMMITTER_NAME=a GIT_COMMITTER_EMAIL=a@example.com
 		number() { echo "const Number = \"$1\"" >cmd/internal/version/version.go; }
 		commit() { git add .; GIT_COMMITTER_DATE=$1 git commit --quiet --allow-empty --message x; }
@@ -212,7 +212,6 @@ func TestVersions(t *testing.T) {
 		commit 2026-01-01T04:00:00+00:00; rises
 		[ "$(scripts/version --number)" = 0.5.0 ]
 		git tag v0.5.0; rises; [ "$last" = 0.5.0 ]
-		echo passed >test/results.txt; [ "$(scripts/version)" = 0.5.0 ]
 		number 0.6.0; commit 2026-01-03T00:00:00+00:00; rises`
 	if out, err := exec.Command("sh", "-eux", "-c", script, "sh", t.TempDir()).CombinedOutput(); err != nil {
 		t.Errorf("%v:\n%s", err, out)

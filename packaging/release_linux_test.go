@@ -70,7 +70,7 @@ func TestReleaseRefusesBadInput(t *testing.T) {
 func TestRelease(t *testing.T) {
 	dir := os.Getenv("LIBNETWORK_RELEASE")
 	if dir == "" {
-		t.Skip("needs LIBNETWORK_RELEASE=DIRECTORY, which make long ONLY=packages sets")
+		t.Skip("needs LIBNETWORK_RELEASE=DIRECTORY, which make long ONLY=packages/release sets")
 	}
 	const script = `
 		cd "$1"

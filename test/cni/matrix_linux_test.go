@@ -22,7 +22,7 @@ var update = flag.Bool("update", false, "write the matrix of docs/runtimes/READM
 // overlayNetwork is the flags of "dnet network create" for the network of the matrix.
 const overlayNetwork = "--driver overlay"
 
-// oneInterface reports whether $LIBNETWORK_ONE_INTERFACE asks for that option on the network. "make long ONLY=runtimes" runs the
+// oneInterface reports whether $LIBNETWORK_ONE_INTERFACE asks for that option on the network. "make long ONLY=runtimes/versions" runs the
 // columns both ways.
 func oneInterface() bool { return os.Getenv("LIBNETWORK_ONE_INTERFACE") != "" }
 

@@ -18,7 +18,7 @@ func TestMain(m *testing.M) { kerneltest.Main(m) }
 func TestTwin(t *testing.T) {
 	image := os.Getenv("LIBNETWORK_TWIN_IMAGE")
 	if image == "" {
-		t.Skip("needs LIBNETWORK_TWIN_IMAGE=$(scripts/twin-image), which make long ONLY=runtimes sets")
+		t.Skip("needs LIBNETWORK_TWIN_IMAGE=$(scripts/twin-image), which make long ONLY=runtimes/versions sets")
 	}
 	testhost.Reserve(t, 3)
 	testhost.UseDocker(t)

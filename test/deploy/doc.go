@@ -23,7 +23,7 @@
 //   - The repeated command finishes the job, and a third one does nothing.
 //
 // "make test" runs 16 seeds against simulated hosts in virtual time (cmd/dnet-compose/internal/deploy), and "make long
-// ONLY=full" about 300. With the race detector, each generated test of that package runs a tenth of its seeds. These runs
+// ONLY=full-generated" about 300. With the race detector, each generated test of that package runs a tenth of its seeds. These runs
 // also check that "up" takes each backend out of load balancing and drains its connections before stopping it, and that no
 // running backend is left out afterwards.
 //
@@ -53,7 +53,7 @@
 // order along depends_on, and what clients get. "stop" and "down" must do exactly what their dry run has named. Only the
 // differences in docs/reference/compose.md are allowed, and a test keeps that table equal to its own.
 //
-// "make test" plays one short sequence. "make long ONLY=deploy-compare" plays five new seeds each time, which choose the
+// "make test" plays one short sequence. "make long ONLY=deploy-compare" plays three new seeds at each commit, which choose the
 // placement, the conditions and the commands. Every third runs from a machine outside the cluster. TestHelpOfCompose fails
 // if Compose's help has a command or flag that "dnet compose" neither accepts nor refuses with a reason.
 package deploy

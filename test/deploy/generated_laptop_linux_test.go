@@ -84,7 +84,7 @@ func TestGeneratedDeploymentsFromLaptop(t *testing.T) {
 	kerneltest.NeedLong(t)
 	const seeds, edits = 3, 6
 
-	for seed := uint64(1); seed <= seeds; seed++ {
+	for _, seed := range listSeeds(t, seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			tally := story.Tally{}
 			story.Run(t, newLaptopSite(t), seed, edits, tally)

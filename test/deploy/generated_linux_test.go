@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -142,12 +143,23 @@ func (s *site) Observe(name string) story.Host {
 	return out
 }
 
+// listSeeds returns consecutive seeds, from $LIBNETWORK_FIRST_SEED or else from 1.
+func listSeeds(t *testing.T, count uint64) (seeds []uint64) {
+	first, err := strconv.ParseUint(cmp.Or(os.Getenv("LIBNETWORK_FIRST_SEED"), "1"), 10, 64)
+	check(t, err)
+
+	for i := range count {
+		seeds = append(seeds, first+i)
+	}
+	return seeds
+}
+
 // TestGeneratedDeployments runs generated stories on real hosts. To repeat one story, pass its subtest's name to -run.
 func TestGeneratedDeployments(t *testing.T) {
 	kerneltest.NeedLong(t)
 	const seeds, edits = 10, 6
 	tally := story.Tally{}
-	for seed := uint64(1); seed <= seeds; seed++ {
+	for _, seed := range listSeeds(t, seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			story.Run(t, newSite(t), seed, edits, tally)
 		})

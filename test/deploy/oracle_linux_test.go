@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -41,17 +39,14 @@ func TestSameAsCompose(t *testing.T) {
 }
 
 // TestSameAsComposeBySeed plays generated sequences, every third from a laptop. To repeat one, pass its subtest's name
-// to -run. It has the seeds from 1 to $LIBNETWORK_LAST_SEED, or to 20.
+// to -run. It has 20 seeds.
 func TestSameAsComposeBySeed(t *testing.T) {
 	kerneltest.NeedLong(t)
 
-	last, err := strconv.Atoi(cmp.Or(os.Getenv("LIBNETWORK_LAST_SEED"), "20"))
-	check(t, err)
-
-	for seed := 1; seed <= last; seed++ {
+	for _, seed := range listSeeds(t, 20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			random := rand.New(rand.NewPCG(uint64(seed), 0))
-			newOracle(t, randomLayout(random), seed%3 == 0).play(randomSteps(random, seed))
+			random := rand.New(rand.NewPCG(seed, 0))
+			newOracle(t, randomLayout(random), seed%3 == 0).play(randomSteps(random, int(seed)))
 		})
 	}
 }

@@ -28,7 +28,7 @@
 //
 // To run them:
 //
-//	sudo make long ONLY=histories                                                   # seeds 1 to 40, or SEEDS=3,7,41-80
+//	sudo make long ONLY=seeds/histories                                             # ten new seeds, or ten from SEED=41
 //	sudo LIBNETWORK_LONG=1 go test ./test/histories -args -seeds 7 -logs /tmp/logs  # keeps the steps and the whole logs
 //
 // A failure prints the steps, each command's output and the end of each host's log. A seed repeats the steps but not their

@@ -4,13 +4,13 @@
 // A test probes names, addresses and published ports from each container, the hosts and the outside. Each setup yields a
 // list of facts, such as "far resolves app to app@net", and the two lists must become equal within 15 s.
 //
-// TestTable, the part "parity" of "make long", has a row for each Docker network setting. A row names a fact that proves
+// TestTable, the step runtimes/parity of "make long", has a row for each Docker network setting. A row names a fact that proves
 // that the setting took effect on Docker's bridge. If the row says that dnet refuses the setting or behaves differently, the
 // test checks that too. "-run TestTable/run-link" runs only the matching rows. "make test" fails if Compose's schema or a
 // --help has an entry that is neither a row nor in testdata/unrelated.txt, if a flag of dockerd is neither there nor in
 // docs/runtimes/dockerd-settings.md, or if docs/runtimes/docker-differences.md is out of date.
 //
-// TestSequences, the part "parity-sequences", starts a project of four services, and takes eight random steps: six commands
+// TestSequences, the step seeds/parity, starts a project of four services, and takes eight random steps: six commands
 // and two outages. An outage is a restart or crash of dnet, a stop of Docker, a reboot or a power cut, on one host or both.
 // When only one cluster host goes down, the test stops the same containers on the host without dnet. "-args -seeds 7 -length
 // 20" runs a longer sequence.

@@ -8,7 +8,7 @@
 // meanwhile. The overlay is made from the installed toolchain's runtime and sync, which stay unchanged, so the first run
 // compiles everything again. Go accepts no overlay for a toolchain that it has downloaded into its module cache.
 //
-// The part "stalls" of `make long` first checks that the overlay exposes the deliberate race in testdata/race.
+// The tool "stalls" of `make long` first checks that the overlay exposes the deliberate race in testdata/race.
 package main
 
 import (

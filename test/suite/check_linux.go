@@ -86,7 +86,7 @@ func (use guestUse) leavesOut(t skippedTest) (reason string, err error) {
 	case missingFeatures(t.Output) == nil && !strings.Contains(t.Output, kerneltest.NeedsGuest):
 		return excused(t)
 	case use != allGuests && isSlowInGuest(t):
-		return "tests that take minutes in the guest (make long ONLY=guest)", nil
+		return "tests that take minutes in the guest (make long ONLY=kernels/guest)", nil
 	case use == noGuest:
 		return "tests that need the guest's kernel (make long ONLY=full)", nil
 	}

@@ -34,9 +34,7 @@ type tier struct {
 	// jobs is the number of packages that run at once on two cores.
 	jobs int
 	// budget is the CPU time of the tests, without compiling, above which the run warns.
-	budget time.Duration
-	// timeout limits the time of each package, including its waits for host slots. Zero means an hour.
-	timeout  time.Duration
+	budget   time.Duration
 	packages []selection
 }
 
@@ -114,12 +112,10 @@ func formNamed(name string, tree testTree) (form, error) {
 		return flakesForm(tree), nil
 	case "full":
 		return fullForm(tree), nil
-	case "race":
-		return raceForm(tree), nil
 	case "guest":
 		return guestForm(), nil
 	}
-	return form{}, fmt.Errorf("unknown command %q; want short, short-race, flakes, full, race, guest or check", name)
+	return form{}, fmt.Errorf("unknown command %q; want short, short-race, flakes, full, guest or check", name)
 }
 
 // keep drops all but the named tiers and packages. Without names it keeps all.
@@ -148,7 +144,7 @@ func (f *form) keep(names []string) error {
 	return nil
 }
 
-// checkPlan returns an error if the plan names a test that does not exist, or if no part of `make long` runs a test.
+// checkPlan returns an error if the plan names a test that does not exist, or if no form runs a test.
 func checkPlan(tree testTree) error {
 	var errs []error
 	for _, s := range listedInPlan() {
@@ -157,7 +153,7 @@ func checkPlan(tree testTree) error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
-	return checkCovered(tree, fullForm(tree))
+	return checkCovered(tree, fullForm(tree), shortForm(tree), shortRaceForm(tree))
 }
 
 func (s selection) check(tree testTree) error {
@@ -174,9 +170,14 @@ func (s selection) check(tree testTree) error {
 	return errors.Join(errs...)
 }
 
-// checkCovered returns an error for each test that neither the full form nor another part of `make long` runs.
-func checkCovered(tree testTree, full form) error {
-	covered := full.expected(tree)
+// checkCovered returns an error for each test that neither a form nor another part of `make long` runs. In a package that
+// calls NeedLong, only the full form counts, because the short ones skip such tests.
+func checkCovered(tree testTree, full form, short ...form) error {
+	inFull, inShort := full.expected(tree), make(map[testID]bool)
+	for _, f := range short {
+		maps.Copy(inShort, f.expected(tree))
+	}
+
 	var errs []error
 	for _, dir := range slices.Sorted(maps.Keys(tree)) {
 		if slices.Contains(inOtherParts(), dir) {
@@ -184,8 +185,8 @@ func checkCovered(tree testTree, full form) error {
 		}
 		p := tree[dir]
 		for _, test := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.tests, p.raceTests, p.unbuilt)))) {
-			if !covered[testID{dir, test}] {
-				errs = append(errs, fmt.Errorf("%s %s: make long ONLY=full does not run it; check its build constraints and test/suite/plan_linux.go", dir, test))
+			if id := (testID{dir, test}); !inFull[id] && (p.needsLong || !inShort[id]) {
+				errs = append(errs, fmt.Errorf("%s %s: no form runs it; check its build constraints and test/suite/plan_linux.go", dir, test))
 			}
 		}
 	}

@@ -135,6 +135,21 @@ func TestTestInNoFormIsAnError(t *testing.T) {
 	}
 }
 
+func TestShortFormCoversNoSlowTest(t *testing.T) {
+	_, tree := scratchTree(t, map[string]string{
+		"quick/a_test.go": testFile("", "TestQuick"),
+		"slow/a_test.go":  testFile("") + "\nfunc TestSlow(t *testing.T) {\n\tkerneltest.NeedLong(t)\n}\n",
+	})
+	both := form{tiers: []tier{{packages: whole("quick", "slow")}}}
+
+	if err := checkCovered(tree, form{}, both); err == nil || !strings.HasPrefix(err.Error(), "slow TestSlow:") {
+		t.Errorf("with only a short form: got %v, want an error about TestSlow", err)
+	}
+	if err := checkCovered(tree, both); err != nil {
+		t.Errorf("with a full form: %v", err)
+	}
+}
+
 // TestTierRunsItsSelection runs the go command on a small module. Two packages have tests of the same names.
 func TestTierRunsItsSelection(t *testing.T) {
 	root, tree := scratchTree(t, map[string]string{
@@ -227,8 +242,8 @@ func TestWhichRunUsesTheGuest(t *testing.T) {
 		skipped skippedTest
 		leftTo  string
 	}{
-		{noGuest, quick, "ONLY=full"}, {noGuest, slow, "ONLY=guest"},
-		{quickGuests, quick, ""}, {quickGuests, slow, "ONLY=guest"},
+		{noGuest, quick, "ONLY=full"}, {noGuest, slow, "ONLY=kernels/guest"},
+		{quickGuests, quick, ""}, {quickGuests, slow, "ONLY=kernels/guest"},
 		{allGuests, quick, ""}, {allGuests, slow, ""},
 	} {
 		reason, err := test.use.leavesOut(test.skipped)

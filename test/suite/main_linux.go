@@ -4,8 +4,7 @@
 //	suite short [TIER...]          the tests of make test
 //	suite short-race [TIER...]     the tests of make race
 //	suite flakes [TIER...]         the tests of make test, BUSY_RUNS times beside busy loops and IDLE_RUNS times without
-//	suite full [TIER...]           every test, and the guest
-//	suite race [TIER...]           the same, with the race detector wherever it can run
+//	suite full [TIER...]           the slow tests and the full counts, with the guest
 //	suite guest                    the tests that take minutes in the guest
 //	suite parallel DIR TEST...     each test in its own process, several at a time
 //	go test -json | suite check    show results, and run skipped tests in the guest
@@ -37,7 +36,7 @@ func main() {
 
 func command(ctx context.Context, arguments []string) error {
 	if len(arguments) == 0 {
-		return errors.New("want short, short-race, flakes, full, race, guest, parallel or check")
+		return errors.New("want short, short-race, flakes, full, guest, parallel or check")
 	}
 	if arguments[0] == "check" {
 		skips := newSkips(ctx, allGuests)

@@ -76,7 +76,7 @@ func kernelTests() []selection {
 // sourceTests read the tree or run the go command. Go's test cache cannot see what they depend on,
 // and the race detector makes them ten times slower.
 func sourceTests() []selection {
-	return whole("cmd/dnet-cni", "test/docs", "test/suite", "test/mutants")
+	return whole("cmd/dnet-cni", "test/docs", "test/suite")
 }
 
 // largeOnRig are the rig's tests with many hosts, containers or seeds. The race detector makes them ten times slower.
@@ -102,10 +102,10 @@ func fullOnly() []string {
 
 // inOtherParts are the packages that the full form leaves to another part of `make long`.
 func inOtherParts() []string {
-	return []string{"test/deploy", "test/gossip", "test/histories", "test/faults", "test/parity", "test/guest/vm"} // the parts "deploy", "engine", "histories", "faults", "parity" and "guest"
+	return []string{"test/deploy", "test/gossip", "test/histories", "test/faults", "test/parity", "test/guest/vm"} // scripts/long-part names them
 }
 
-// runsUnderWine reports whether a test file is built only by the part "wine".
+// runsUnderWine reports whether a test file is built only by the step engine/wine.
 func runsUnderWine(file string) bool {
 	return strings.HasSuffix(path.Dir(file), "test/portable") && strings.HasSuffix(file, "_windows_test.go")
 }
@@ -172,6 +172,7 @@ func shortRaceForm(tree testTree) form {
 	return form{guest: noGuest, tiers: []tier{
 		{name: "unit", race: true, cached: true, jobs: 3, packages: slices.Concat(smallRig, unit)},
 		{name: "smoke", raceDaemon: true, jobs: 1, budget: 15 * time.Second, packages: smokeTests()},
+		{name: "harness", race: true, jobs: 1, packages: []selection{{dir: "internal/kernel/kerneltest", only: []string{"TestRaceInKilledProcess"}}}},
 	}}
 }
 
@@ -196,39 +197,23 @@ func compilerTests() []selection {
 	return append(sourceTests(), whole("test/importrules", "test/oldapi", "cmd/readme_test", "packaging")...)
 }
 
-// fullForm is `make long ONLY=full`, where each tier is a part of its own; scripts/parts lists them. Real processes run without
-// the race detector, which doubles their CPU time: starved daemons miss their deadlines. It would make the tier "generated"
-// ten times slower.
+// fullForm is `make long ONLY=full`. Each tier also belongs to a part. Real processes run without the race detector, which
+// doubles their CPU time: starved daemons miss their deadlines. The form leaves out the unit tests and test/simulation, which
+// `make test` runs whole.
 func fullForm(tree testTree) form {
-	smallRig, largeRig := rigTests()
-	generated := append(whole("cmd/dnet-compose/internal/deploy", "test/simulation"), largeRig...)
-	unit, rest := splitByMain(tree, unlisted(tree, slices.Concat(firstInLongForms(), generated, compilerTests())))
-	unit = append(unit, selection{dir: "internal/kernel/kerneltest", only: []string{"TestRaceInKilledProcess"}}) // built only with the detector
+	_, largeRig := rigTests()
+	generated := append(whole("cmd/dnet-compose/internal/deploy"), largeRig...)
+	_, rest := splitByMain(tree, unlisted(tree, slices.Concat(firstInLongForms(), generated, compilerTests(), whole("test/simulation"))))
 
 	return form{guest: quickGuests, tiers: []tier{
 		{name: "system", keep: true, jobs: 3, packages: daemonTests()},
 		{name: "runtimes", keep: true, jobs: 3, packages: runtimeTests()},
 		{name: "kernel", keep: true, jobs: 5, packages: slices.Concat(guestTests(), compilerTests(), rest)},
 		{name: "generated", keep: true, jobs: 3, packages: generated},
-		{name: "smoke", raceDaemon: true, jobs: 1, packages: smokeTests()},
-		{name: "unit", race: true, keep: true, jobs: 3, packages: slices.Concat(smallRig, unit)},
 	}}
 }
 
-// raceForm is `make long ONLY=race`.
-func raceForm(tree testTree) form {
-	first, source := firstInLongForms(), compilerTests()
-	return form{guest: quickGuests, tiers: []tier{
-		{name: "source", jobs: 2, packages: source},
-		{
-			name: "race", race: true, jobs: 7, budget: 2400 * time.Second,
-			timeout:  3 * time.Hour, // all packages with hosts start together, and take turns until the last test has run
-			packages: append(first, unlisted(tree, append(source, first...))...),
-		},
-	}}
-}
-
-// guestForm is `make long ONLY=guest`.
+// guestForm is `make long ONLY=kernels/guest`.
 func guestForm() form {
 	return form{guest: allGuests, tiers: []tier{{name: "guest", jobs: 1, packages: slices.Concat(whole("test/guest/vm"), slowInGuest())}}}
 }

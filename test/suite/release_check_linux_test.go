@@ -19,10 +19,9 @@ type releaseTree struct {
 }
 
 func newReleaseTree(t *testing.T) releaseTree {
-	r := releaseTree{newLongTree(t), []string{"deadcode", "site", "faults", "full-system"}}
-	groups := regexp.MustCompile(`release-check\) echo .* ;;`).ReplaceAllString(readSource(t, "scripts/parts"),
-		"release-check) echo "+strings.Join(r.parts, " ")+" ;;")
-	r.write("scripts/parts", groups)
+	r := releaseTree{newLongTree(t), []string{"deadcode", "make-test", "faults", "seeds/parity"}}
+	list := regexp.MustCompile(`(?m)^release="[^"]*"`)
+	r.write("scripts/long", list.ReplaceAllString(readSource(t, "scripts/long"), `release="`+strings.Join(r.parts, " ")+`"`))
 
 	r.git("init")
 
@@ -54,11 +53,11 @@ func (r releaseTree) commit(file string) string {
 	return r.git("rev-parse", "--short=12", "HEAD")
 }
 
-// check runs scripts/release-check, which must run exactly the given parts. It returns the output.
+// check runs the release check, which must run exactly the given parts. It returns the output.
 func (r releaseTree) check(status int, parts []string, env ...string) string {
 	r.t.Helper()
 
-	out, calls := r.runScript([]string{"release-check"}, status, env)
+	out, calls := r.run("--release-check", status, env...)
 	if got, want := strings.Join(calls, " "), strings.Join(parts, " "); got != want {
 		r.t.Fatalf("with %q it runs %q, want %q:\n%s", env, got, want, out)
 	}
@@ -85,13 +84,12 @@ func TestReleaseCheckPrintsATable(t *testing.T) {
 		rows += fmt.Sprintf("%s passed 100 s %s\n", part, commit)
 	}
 
-	r.wantTexts(r.check(0, r.parts), "PART RESULT TIME COMMIT\n"+rows, "sudo make long ONLY=make-lint,cross,", "All parts of the release check have passed")
+	r.wantTexts(r.check(0, r.parts), "PART RESULT TIME COMMIT\n"+rows, "All parts of the release check have passed")
 	r.wantTexts(r.check(0, nil), rows)
 
-	// The passes hold for the commit that records them, and need nothing from bin.
-	r.git("commit", "--all", "--message", "results")
-	r.git("clean", "-xdf", "bin")
-	r.wantTexts(r.check(0, nil), rows)
+	if changes := r.git("status", "--porcelain"); changes != "" {
+		t.Errorf("the check has changed the checkout:\n%s", changes)
+	}
 }
 
 func TestReleaseCheckContinues(t *testing.T) {
@@ -109,7 +107,7 @@ func TestReleaseCheckContinues(t *testing.T) {
 
 			out := r.check(interruption.status, r.parts[:at+1], "FAIL=deadcode", "AT=faults", "HAPPENS="+interruption.script)
 			if interruption.status > 0 {
-				r.wantTexts(out, "deadcode FAILED 100 s "+commit, "faults interrupted 100 s -", "full-system not run - -",
+				r.wantTexts(out, "deadcode FAILED 100 s "+commit, "faults interrupted 100 s -", "seeds/parity not run - -",
 					"bin/long/deadcode.log\nFAILED: TestOf deadcode\n", "Not fit for release")
 			}
 
@@ -123,22 +121,19 @@ func TestReleaseCheckContinues(t *testing.T) {
 func TestReleaseCheckAfterAFix(t *testing.T) {
 	r := newReleaseTree(t)
 	first := r.commit("first")
-	r.wantTexts(r.check(1, r.parts, "FAIL=faults"), "Not fit for release")
+	r.wantTexts(r.check(1, r.parts, "FAIL=faults"), "Not fit for release", "add SINCE="+first)
 
-	// AGAIN may also name a part outside the check.
 	fix := r.commit("fix")
-	settings := []string{"SINCE=" + first, "AGAIN=table,full-system"}
-	r.wantTexts(r.check(0, []string{"faults", "full-system", "parity"}, settings...),
-		"site passed 100 s "+first, "faults passed 100 s "+fix, "parity passed 100 s "+fix)
-	r.check(0, nil, settings...)
+	r.wantTexts(r.check(0, []string{"make-test", "faults"}, "SINCE="+first), "deadcode passed 100 s "+first, "faults passed 100 s "+fix)
+	r.check(0, nil, "SINCE="+first)
 
-	// A failure cancels the earlier pass.
-	r.run("site", 1, "FAIL=site")
-	r.check(0, []string{"site"}, settings...)
+	// A failure cancels the earlier pass, and a pass by make long counts.
+	r.run("deadcode,faults", 1, "FAIL=deadcode")
+	r.check(0, []string{"deadcode"}, "SINCE="+first)
 
 	// A pass counts neither before SINCE, nor on another branch.
 	r.commit("next")
-	r.check(0, []string{"deadcode"}, "SINCE="+fix)
+	r.check(0, []string{"make-test", "seeds/parity"}, "SINCE="+fix)
 	r.git("reset", "--soft", first)
 	r.commit("branch")
 	r.check(0, r.parts, "SINCE="+first)
@@ -152,16 +147,18 @@ func TestReleaseCheckRefuses(t *testing.T) {
 	r.commit("first")
 
 	for setting, says := range map[string]string{
-		"TIERS=unit":    "TIERS would leave tests out",
-		"ONLY=quick":    "ONLY would leave tests out",
+		"TIERS=unit":    "unset ONLY and TIERS",
+		"ONLY=faults":   "unset ONLY and TIERS",
 		"SINCE=nothing": "SINCE=nothing is not a commit",
-		"AGAIN=beer":    "unknown part 'beer'",
-		"AGAIN=faults":  "AGAIN needs SINCE",
 	} {
 		r.wantTexts(r.check(2, nil, setting), says)
 	}
 
-	r.wantTexts(r.check(1, r.parts[:1], "AT="+r.parts[0], "HAPPENS=echo >>a_test.go"), "the working tree has changed", "deadcode interrupted")
-	r.wantResults()
+	r.wantTexts(r.check(1, r.parts[:1], "AT="+r.parts[0], "HAPPENS=echo >>first"), "the working tree has changed", "deadcode interrupted")
 	r.wantTexts(r.check(2, nil), "without changed or untracked files")
+
+	// Neither that run nor one on the changed tree has left a pass.
+	r.run("faults", 0)
+	r.git("checkout", "first")
+	r.check(0, r.parts)
 }

@@ -44,7 +44,7 @@ func (r *report) rerun(pkg string, names ...string) string {
 		return "sudo make race TIERS=" + r.tier.name
 	}
 	command := "sudo"
-	for _, name := range []string{"LIBNETWORK_LONG", "LIBNETWORK_DOCKER", "LIBNETWORK_LAST_SEED", "RAPID_SEED", "RAPID_CHECKS"} {
+	for _, name := range []string{"LIBNETWORK_LONG", "LIBNETWORK_DOCKER", "LIBNETWORK_FIRST_SEED", "RAPID_SEED", "RAPID_CHECKS"} {
 		if value := os.Getenv(name); value != "" {
 			command += " " + name + "=" + shellcmd.Word(value)
 		}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,8 +64,10 @@ func (f form) runTiers(ctx context.Context, tree testTree, out io.Writer) (*repo
 	}
 	errs = append(errs, r.err(), skips.finish(out))
 	if f.reportRest {
-		if rest := len(fullForm(tree).expected(tree)) - len(f.expected(tree)); rest > 0 {
-			r.printf("LEFT OUT: %d more tests (make long ONLY=full)\n", rest)
+		rest, ran := fullForm(tree).expected(tree), f.expected(tree)
+		maps.DeleteFunc(rest, func(id testID, _ bool) bool { return ran[id] })
+		if len(rest) > 0 {
+			r.printf("LEFT OUT: %d more tests (make long ONLY=full)\n", len(rest))
 		}
 	}
 	r.printf("%s%s", costs, results)
@@ -223,8 +224,7 @@ func (t tier) command(ctx context.Context, b batch, number int) (*exec.Cmd, erro
 	}
 
 	// `make lint` includes vet.
-	timeout := cmp.Or(t.timeout, time.Hour)
-	arguments := []string{"test", "-C", b.module, "-json", "-vet=off", "-timeout=" + timeout.String(), "-p", strconv.Itoa(t.jobs * max(1, runtime.NumCPU()/2))}
+	arguments := []string{"test", "-C", b.module, "-json", "-vet=off", "-timeout=1h", "-p", strconv.Itoa(t.jobs * max(1, runtime.NumCPU()/2))}
 	env := append(os.Environ(), rootVariable+"="+root, "CGO_ENABLED=0")
 	if t.race {
 		arguments, env = append(arguments, "-race"), append(env, "CGO_ENABLED=1")

@@ -17,6 +17,8 @@ type testPackage struct {
 	module string
 	// hasMain says that it has a TestMain, as every package that uses the kernel does.
 	hasMain bool
+	// needsLong says that some of its tests run only in the long test suite.
+	needsLong bool
 	// tests are the tests and fuzz targets of a build without the race detector, and raceTests those of a build with it.
 	tests, raceTests []string
 	// unbuilt are the tests that build constraints exclude from both, except those that run under Wine.
@@ -30,6 +32,7 @@ type testTree map[string]*testPackage
 func readTree(root string) (testTree, error) {
 	tree := make(testTree)
 	declaration := regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w*)\(\w+ \*testing\.[TFM]\)`)
+	callOfNeedLong := regexp.MustCompile(`(?m)^\s*kerneltest\.NeedLong\(`)
 	err := fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -50,6 +53,9 @@ func readTree(root string) (testTree, error) {
 		dir := path.Dir(name)
 		if tree[dir] == nil {
 			tree[dir] = &testPackage{module: moduleOf(root, dir)}
+		}
+		if callOfNeedLong.Match(text) {
+			tree[dir].needsLong = true
 		}
 		return tree[dir].add(filepath.Join(root, name), names)
 	})

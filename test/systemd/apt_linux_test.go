@@ -11,7 +11,7 @@ import (
 func TestAptRepository(t *testing.T) {
 	release := os.Getenv("LIBNETWORK_RELEASE")
 	if release == "" {
-		t.Skip("needs LIBNETWORK_RELEASE=DIRECTORY, which make long ONLY=packages sets")
+		t.Skip("needs LIBNETWORK_RELEASE=DIRECTORY, which make long ONLY=packages/release sets")
 	}
 	c := newCluster(t, "LIBNETWORK_DEB", "docker")
 	h := c.hosts[0]

@@ -28,7 +28,7 @@ func newLAN(t testing.TB) string {
 	t.Helper()
 	base := os.Getenv("LIBNETWORK_SYSTEMD_ROOT")
 	if base == "" {
-		t.Skip("needs LIBNETWORK_SYSTEMD_ROOT=DIRECTORY, which make long ONLY=systemd sets")
+		t.Skip("needs LIBNETWORK_SYSTEMD_ROOT=DIRECTORY, which make long sets")
 	}
 	kerneltest.RequireRoot(t)
 	testhost.NewLAN(t)

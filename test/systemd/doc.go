@@ -1,5 +1,6 @@
 // Package systemd boots three hosts with systemd, Docker and podman, installs the deb on them, and runs the manual's
-// commands. It has tests only, which `make long ONLY=systemd` runs. The hosts get dnet only as the deb.
+// commands. It has tests only, which `make long ONLY=systemd-compose,systemd-upgrade,packages/manual` runs. The hosts get
+// dnet only as the deb.
 //
 // # The first path
 //

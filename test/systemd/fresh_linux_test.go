@@ -53,7 +53,7 @@ func TestFreshMachine(t *testing.T) {
 func newFreshHost(t *testing.T) *host {
 	base := os.Getenv("LIBNETWORK_FRESH_ROOT")
 	if base == "" {
-		t.Skip("needs LIBNETWORK_FRESH_ROOT=DIRECTORY, which make long ONLY=fresh sets")
+		t.Skip("needs LIBNETWORK_FRESH_ROOT=DIRECTORY, which make long ONLY=packages/fresh sets")
 	}
 	kerneltest.RequireRoot(t)
 	testhost.NewLAN(t)
