@@ -139,19 +139,8 @@ func walkJSON(text string, visit func(path string, value any)) {
 	}
 }
 
-// requireAll reports the recorded facts of a kind that are not among today's.
-func (r release) requireAll(t *testing.T, kind string, facts []string) {
+// lost returns the recorded facts of a kind that are not among today's.
+func (r recording) lost(t *testing.T, kind string, facts []string) []string {
 	t.Helper()
-	r.report(t, kind, slices.DeleteFunc(r.read(t, kind+".txt"), func(fact string) bool { return slices.Contains(facts, fact) }))
-}
-
-// recordOrCompare records the facts, or compares them with every release.
-func recordOrCompare(t *testing.T, kind string, facts []string) {
-	t.Run(kind, func(t *testing.T) {
-		if *record != "" {
-			release(*record).write(t, kind+".txt", facts)
-			return
-		}
-		forEachRelease(t, func(t *testing.T, r release) { r.requireAll(t, kind, facts) })
-	})
+	return slices.DeleteFunc(r.read(t, kind+".txt"), func(fact string) bool { return slices.Contains(facts, fact) })
 }

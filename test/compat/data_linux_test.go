@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -17,12 +18,14 @@ import (
 // TestStoredData boots a host from the data directory of each release.
 func TestStoredData(t *testing.T) {
 	if *record != "" {
-		recordData(t, release(*record))
+		recordData(t, recording("data/"+*record))
 		return
 	}
-	forEachRelease(t, func(t *testing.T, r release) {
+	forEachRelease(t, func(t *testing.T, r recording) {
 		d := r.boot(t)
-		r.requireAll(t, "data", d.storedValues())
+		for _, fact := range r.lost(t, "data", d.storedValues()) {
+			t.Errorf("a stored value is lost: %s", fact)
+		}
 		for _, address := range []string{"10.62.0.5", "10.62.0.20"} {
 			if _, err := d.try("endpoint create shop second --ip " + address); err == nil {
 				t.Errorf("the reserved address %s was allocated again", address)
@@ -37,7 +40,34 @@ func TestStoredData(t *testing.T) {
 	})
 }
 
-func (r release) boot(t *testing.T) *daemon {
+func forEachRelease(t *testing.T, test func(*testing.T, recording)) {
+	t.Helper()
+	entries, err := os.ReadDir("testdata/data")
+	if err != nil || len(entries) == 0 {
+		t.Fatalf("no recorded releases: %v", err)
+	}
+	for _, entry := range entries {
+		t.Run(entry.Name(), func(t *testing.T) { test(t, recording("data/"+entry.Name())) })
+	}
+}
+
+// TestEachReleaseIsRecorded looks for the data of each release that has a heading in the changelog, except for the first.
+func TestEachReleaseIsRecorded(t *testing.T) {
+	changelog, err := os.ReadFile("../../CHANGELOG.md")
+	check(t, err)
+
+	headings := regexp.MustCompile(`(?m)^## (\d+\.\d+\.\d+) `).FindAllStringSubmatch(string(changelog), -1)
+	if len(headings) < 2 {
+		t.Fatal("the changelog has no earlier release")
+	}
+	for _, heading := range headings[1:] {
+		if _, err := os.Stat(recording("data/" + heading[1]).path("data.zip")); err != nil {
+			t.Errorf("record release %s, as the package comment says: %v", heading[1], err)
+		}
+	}
+}
+
+func (r recording) boot(t *testing.T) *daemon {
 	archive, err := zip.OpenReader(r.path("data.zip"))
 	check(t, err)
 	dir := t.TempDir()
@@ -64,7 +94,7 @@ func (d *daemon) storedValues() (facts []string) {
 	return facts
 }
 
-func recordData(t *testing.T, r release) {
+func recordData(t *testing.T, r recording) {
 	testhost.Reserve(t, 2)
 	dir := t.TempDir()
 	d := startDaemon(t, dir)

@@ -49,13 +49,13 @@ func (h helpTexts) tree(t *testing.T, command string) []string {
 func TestCommandsAndFlags(t *testing.T) {
 	help := helpTexts{}
 	if *record != "" {
-		release(*record).write(t, "flags.txt", help.tree(t, "dnet"))
+		interfaces.write(t, "flags.txt", help.tree(t, "dnet"))
 		return
 	}
-	broken := func(t *testing.T, line string) (breaks []string) {
+	broken := func(t *testing.T, line string) (breaks []breakage) {
 		command, flags, _ := strings.Cut(line, ":")
 		if !help.exists(t, command) {
-			return []string{command}
+			return []breakage{{command, []string{command, strings.TrimPrefix(command, "dnet ")}}}
 		}
 		for name := range strings.FieldsSeq(flags) {
 			if slices.Contains(help.flags(t, command), name) {
@@ -63,7 +63,7 @@ func TestCommandsAndFlags(t *testing.T) {
 			}
 			// A hidden flag still works. Every type of flag accepts the value 0.
 			if _, err := dnet(t, strings.TrimPrefix(command, "dnet")+" --help "+name+"=0"); err != nil {
-				breaks = append(breaks, command+" "+name)
+				breaks = append(breaks, breakage{command + " " + name, []string{name}})
 			}
 		}
 		return breaks
@@ -73,31 +73,36 @@ func TestCommandsAndFlags(t *testing.T) {
 			t.Errorf("%s: got breaks %q, want one", line, got)
 		}
 	}
-	forEachRelease(t, func(t *testing.T, r release) {
-		var breaks []string
-		for _, line := range r.read(t, "flags.txt") {
-			breaks = append(breaks, broken(t, line)...)
-		}
-		r.report(t, "flags", breaks)
-	})
+
+	var breaks []breakage
+	for _, line := range interfaces.read(t, "flags.txt") {
+		breaks = append(breaks, broken(t, line)...)
+	}
+	reportUnannounced(t, breaks)
 }
 
-// TestSettings checks each release's example configuration, with every setting enabled. Unknown keys are errors.
+// TestSettings checks the previous release's example configuration, with every setting enabled that the changelog does not
+// name. Unknown keys are errors.
 func TestSettings(t *testing.T) {
-	valid := func(t *testing.T, r release) {
-		_, err := dnet(t, "config check "+r.path("settings.toml"))
-		check(t, err)
+	if *record != "" {
+		recordSettings(t)
 	}
-	if *record == "" {
-		forEachRelease(t, valid)
-		return
-	}
+
+	announced := readAnnouncements(t)
+	lines := slices.DeleteFunc(interfaces.read(t, "settings.toml"), func(line string) bool { return announced[strings.Fields(line)[0]] })
+	file := filepath.Join(t.TempDir(), "settings.toml")
+	check(t, os.WriteFile(file, []byte(strings.Join(lines, "\n")), 0o644))
+
+	_, err := dnet(t, "config check "+file)
+	check(t, err)
+}
+
+func recordSettings(t *testing.T) {
 	example, err := os.ReadFile(filepath.Join(*source, "packaging", "libnetwork.toml"))
 	check(t, err)
 	var enabled []byte
 	for _, match := range regexp.MustCompile(`(?m)^(?:# )?(\[\S+\]|\w+ = [^#\n]*[^#\s])`).FindAllSubmatch(example, -1) {
 		enabled = append(append(enabled, match[1]...), '\n')
 	}
-	check(t, os.WriteFile(release(*record).path("settings.toml"), enabled, 0o644))
-	valid(t, release(*record))
+	check(t, os.WriteFile(interfaces.path("settings.toml"), enabled, 0o644))
 }

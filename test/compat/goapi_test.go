@@ -11,6 +11,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -216,8 +217,9 @@ func (api goAPI) recording() (lines []string) {
 	return lines
 }
 
-// breaks returns the recorded declarations that no longer hold. A type may move if an alias stays.
-func (api goAPI) breaks(recorded []string) (out []string) {
+// breaks returns the recorded declarations that no longer hold. A type may move if an alias stays. deprecated lists the
+// package-level names that the release has marked as such.
+func (api goAPI) breaks(recorded, deprecated []string) (out []breakage) {
 	aliases, declarations := api.aliases(), api.declarations()
 	for _, line := range recorded {
 		name, was, _ := strings.Cut(line, "\t")
@@ -225,25 +227,111 @@ func (api goAPI) breaks(recorded []string) (out []string) {
 			if target, ok := aliases[reference]; ok {
 				return target
 			}
-			// Package netstate is a break of its own. Fields of its types must still exist.
-			return strings.Replace(reference, "<netstate.", "<internal/netstate.", 1)
+			if slices.Contains(deprecated, strings.Trim(reference, "<>")) {
+				return "<_>" // the loss of that alias is a break of its own
+			}
+			return reference
 		})
+
 		if got, ok := declarations[name]; !ok {
-			out = append(out, name+" is missing, was "+was)
+			out = append(out, breakage{name + " is missing, was " + was, api.namesOf(name, deprecated)})
 		} else if got != want && !regexp.MustCompile("^"+strings.ReplaceAll(regexp.QuoteMeta(want), "<_>", "<[^>]+>")+"$").MatchString(got) {
-			out = append(out, name+" is "+got+", was "+was)
+			out = append(out, breakage{name + " is " + got + ", was " + was, api.namesOf(name, nil)})
 		}
 	}
 	return out
 }
 
+// namesOf returns the ways to name a declaration such as "pkg.Type.Field". The package alone will do only if it is gone, or if
+// the declaration was deprecated.
+func (api goAPI) namesOf(declaration string, deprecated []string) []string {
+	declaration, _, _ = strings.Cut(declaration, ":")
+	pkg, rest, _ := strings.Cut(declaration, ".")
+	name, member, isMember := strings.Cut(rest, ".")
+
+	names := []string{pkg + "." + name, name}
+	if isMember {
+		names = append(names, declaration, rest, member)
+	}
+
+	exists := slices.ContainsFunc(api, func(p *types.Package) bool { return shortPath(p.Path()) == pkg })
+	if !exists || slices.Contains(deprecated, pkg+"."+name) {
+		names = append(names, pkg)
+	}
+
+	return names
+}
+
+// listDeprecated returns the package-level names that the source marks as deprecated, alone or with their group or package.
+func (api goAPI) listDeprecated(t *testing.T, root string) (names []string) {
+	isMarked := func(comment *ast.CommentGroup) bool { return strings.Contains(comment.Text(), "Deprecated: ") }
+
+	for _, p := range api {
+		sources, err := filepath.Glob(filepath.Join(root, strings.TrimPrefix(p.Path(), module), "*.go"))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		for _, source := range sources {
+			file, err := parser.ParseFile(token.NewFileSet(), source, nil, parser.ParseComments)
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			add := func(name *ast.Ident, comments ...*ast.CommentGroup) {
+				if o := p.Scope().Lookup(name.Name); o != nil && o.Exported() && slices.ContainsFunc(append(comments, file.Doc), isMarked) {
+					names = append(names, qualified(o))
+				}
+			}
+			for _, declaration := range file.Decls {
+				visitNames(declaration, add)
+			}
+		}
+	}
+
+	return names
+}
+
+// visitNames calls visit with each package-level name of a declaration, and the comments that apply to it.
+func visitNames(declaration ast.Decl, visit func(*ast.Ident, ...*ast.CommentGroup)) {
+	switch d := declaration.(type) {
+	case *ast.FuncDecl:
+		if d.Recv == nil {
+			visit(d.Name, d.Doc)
+		}
+	case *ast.GenDecl:
+		for _, spec := range d.Specs {
+			switch spec := spec.(type) {
+			case *ast.TypeSpec:
+				visit(spec.Name, d.Doc, spec.Doc)
+			case *ast.ValueSpec:
+				for _, name := range spec.Names {
+					visit(name, d.Doc, spec.Doc)
+				}
+			}
+		}
+	}
+}
+
 func TestGoAPI(t *testing.T) {
 	if *record != "" {
-		release(*record).write(t, "go.txt", loadAPI(t, *source).recording())
+		api := loadAPI(t, *source)
+		interfaces.write(t, "go.txt", api.recording())
+		interfaces.write(t, "deprecated.txt", api.listDeprecated(t, *source))
 		return
 	}
-	api := loadAPI(t, "../..")
-	forEachRelease(t, func(t *testing.T, r release) { r.report(t, "go", api.breaks(r.read(t, "go.txt"))) })
+	reportUnannounced(t, loadAPI(t, "../..").breaks(interfaces.read(t, "go.txt"), interfaces.read(t, "deprecated.txt")))
+}
+
+func TestPackageNamesOnlyWhatIsGoneOrDeprecated(t *testing.T) {
+	api := goAPI{types.NewPackage(module+"/kept", "kept")}
+
+	for declaration, want := range map[string]bool{"gone.F": true, "kept.Old.Field": true, "kept.F": false, "kept.T:methods": false} {
+		pkg, _, _ := strings.Cut(declaration, ".")
+		if got := api.namesOf(declaration, []string{"kept.Old"}); slices.Contains(got, pkg) != want {
+			t.Errorf("%s has the names %q; want its package among them: %t", declaration, got, want)
+		}
+	}
 }
 
 func TestGoAPIDetectsBreaks(t *testing.T) {
@@ -274,7 +362,7 @@ func TestGoAPIDetectsBreaks(t *testing.T) {
 		{"type I interface{ A() }", "type I interface{ A(); B() }", 1},
 		{"type T int; func F(T) {}", "type T int; type U int; func F(U) {}", 1},
 	} {
-		if got := compile(test.is).breaks(compile(test.was).recording()); len(got) != test.breaks {
+		if got := compile(test.is).breaks(compile(test.was).recording(), nil); len(got) != test.breaks {
 			t.Errorf("from %q to %q: got %q, want %d breaks", test.was, test.is, got, test.breaks)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// Recordings quote these commands, so add to them but do not edit them. A release may lack some.
+// The recording quotes these commands, so add to them but do not edit them.
 var (
 	whileInUse = []string{
 		"network create front --subnet 10.61.0.0/24 --ipv6 --subnet fd61::/64 --label tier=front",
@@ -48,13 +48,58 @@ func TestDaemonInterfaces(t *testing.T) {
 	recordOrCompare(t, "routes", document.facts())
 }
 
+// recordOrCompare records the facts, or compares them with those of the previous release.
+func recordOrCompare(t *testing.T, kind string, facts []string) {
+	t.Run(kind, func(t *testing.T) {
+		if *record != "" {
+			interfaces.write(t, kind+".txt", facts)
+			return
+		}
+
+		var breaks []breakage
+		for _, fact := range interfaces.lost(t, kind, facts) {
+			breaks = append(breaks, breakage{fact, []string{subjectOf(fact)}})
+		}
+		reportUnannounced(t, breaks)
+	})
+}
+
+// factSubject matches the metric, route, query parameter, schema, JSON field or table column that a fact describes.
+var factSubject = regexp.MustCompile(`^(libnetwork_\w+)|^[A-Z]+ \S+ query (\S+)|^[A-Z]+ (/\S*)|^schema (\w+) |\.(\w+)(?:\[\]|\.\*)* \S+$|: column \d+ (.+)`)
+
+func subjectOf(fact string) string {
+	if match := factSubject.FindStringSubmatch(fact); match != nil {
+		return strings.Join(match[1:], "") // only one group matches
+	}
+
+	command, _, _ := strings.Cut(fact, ":")
+	return "dnet " + command
+}
+
+func TestSubjectsOfFacts(t *testing.T) {
+	for fact, want := range map[string]string{
+		"libnetwork_networks label driver":           "libnetwork_networks",
+		"POST /apply query prune":                    "prune",
+		"GET /networks/{} 200 application/json Item": "/networks/{}",
+		`schema Flow "object"`:                       "Flow",
+		`schema Flow.policies[] "string"`:            "policies",
+		"inspect a.b: [].endpoints[].name string":    "name",
+		"network ls: column 1 NETWORK ID":            "NETWORK ID",
+		"endpoint rm a.b: exit code 0":               "dnet endpoint rm a.b",
+	} {
+		if got := subjectOf(fact); got != want {
+			t.Errorf("%s: got %q, want %q", fact, got, want)
+		}
+	}
+}
+
 // outputs runs commands, and describes their JSON fields and table columns.
 func (d *daemon) outputs(commands []string) (facts []string) {
 	column := regexp.MustCompile(`\S+( \S+)*`)
 	for _, command := range commands {
 		out, err := d.try(command)
 		if err != nil {
-			d.t.Log(err) // a break if a release has recorded its success
+			d.t.Log(err) // a break if the previous release has recorded its success
 			continue
 		}
 		facts = append(facts, command+": exit code 0")
@@ -107,10 +152,9 @@ type (
 
 // facts lists routes, their parameters and bodies, and the fields of the named schemas.
 func (o openAPI) facts() (facts []string) {
-	variable := regexp.MustCompile(`\{\w+\}`)
 	for pattern, operations := range o.Paths {
 		for method, operation := range operations {
-			route := strings.ToUpper(method) + " " + variable.ReplaceAllString(pattern, "{}")
+			route := strings.ToUpper(method) + " " + routeVariable.ReplaceAllString(pattern, "{}")
 			for _, parameter := range operation.Parameters {
 				if parameter.In != "path" {
 					facts = append(facts, route+" "+parameter.In+" "+parameter.Name)

@@ -1,9 +1,10 @@
-// Package compat checks this tree against every release: Go API, commands, flags, JSON fields, table columns, routes,
-// settings, metrics and stored data. It also tests the deprecated alias packages, which share this one test binary.
+// Package compat checks that this tree opens the stored data of every release, and keeps the interfaces of the previous
+// one: Go API, commands, flags, JSON fields, table columns, routes, settings and metrics. It also tests parts of the
+// original library's API.
 //
-// Each directory in testdata is the recording of one release and never changes. Its file breaks.txt, if any, lists the
-// accepted breaks, which CHANGELOG.md or docs/library/legacy-api.md explains. To record a release, build
-// it and run, as root:
+// testdata/data has a directory for each release, which never changes. testdata/interfaces describes the previous release.
+// A break of an interface is accepted if the first section of CHANGELOG.md names it in backquotes. To record a release,
+// build its programs and run, as root:
 //
 //	go test ./test/compat -record VERSION -source CHECKOUT -programs CHECKOUT/bin
 package compat
@@ -11,7 +12,6 @@ package compat
 import (
 	"errors"
 	"flag"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -26,24 +26,16 @@ var (
 	programs = flag.String("programs", "", "with -record: the directory of its programs")
 )
 
-// release is the name of a directory in testdata.
-type release string
+// recording is a directory in testdata.
+type recording string
 
-func forEachRelease(t *testing.T, test func(*testing.T, release)) {
-	t.Helper()
-	entries, err := os.ReadDir("testdata")
-	if err != nil || len(entries) == 0 {
-		t.Fatalf("no recorded releases: %v", err)
-	}
-	for _, entry := range entries {
-		t.Run(entry.Name(), func(t *testing.T) { test(t, release(entry.Name())) })
-	}
-}
+// interfaces is the recording of the previous release's interfaces.
+const interfaces recording = "interfaces"
 
-func (r release) path(name string) string { return filepath.Join("testdata", string(r), name) }
+func (r recording) path(name string) string { return filepath.Join("testdata", string(r), name) }
 
 // read returns the lines of a file, without comments and blank lines.
-func (r release) read(t *testing.T, name string) []string {
+func (r recording) read(t *testing.T, name string) []string {
 	t.Helper()
 	content, err := os.ReadFile(r.path(name))
 	if err != nil {
@@ -52,7 +44,7 @@ func (r release) read(t *testing.T, name string) []string {
 	return slices.DeleteFunc(strings.Split(string(content), "\n"), func(line string) bool { return line == "" || line[0] == '#' })
 }
 
-func (r release) write(t *testing.T, name string, lines []string) {
+func (r recording) write(t *testing.T, name string, lines []string) {
 	t.Helper()
 	if len(lines) == 0 {
 		t.Fatalf("nothing to record in %s", name)
@@ -64,23 +56,67 @@ func (r release) write(t *testing.T, name string, lines []string) {
 	}
 }
 
-// report fails for each break that breaks.txt does not accept, and for each entry there that matches nothing.
-// An entry is a kind and a regular expression for the start of a break, up to a word boundary.
-func (r release) report(t *testing.T, kind string, breaks []string) {
+// announcements is the set of texts that the changelog's first section has in backquotes, and of their words.
+type announcements map[string]bool
+
+func readAnnouncements(t *testing.T) announcements {
 	t.Helper()
-	if _, err := os.Stat(r.path("breaks.txt")); !errors.Is(err, fs.ErrNotExist) {
-		for _, line := range r.read(t, "breaks.txt") {
-			pattern, ok := strings.CutPrefix(line, kind+" ")
-			if !ok {
-				continue
-			}
-			before := len(breaks)
-			if breaks = slices.DeleteFunc(breaks, regexp.MustCompile(`^(`+pattern+`)\b`).MatchString); len(breaks) == before {
-				t.Errorf("%s accepts %q, which is not broken: delete the line", r.path("breaks.txt"), line)
-			}
+
+	changelog, err := os.ReadFile("../../CHANGELOG.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	return parseAnnouncements(string(changelog))
+}
+
+func parseAnnouncements(changelog string) announcements {
+	_, section, _ := strings.Cut(changelog, "\n## ")
+	section, _, _ = strings.Cut(section, "\n## ")
+
+	announced := announcements{}
+	for _, match := range regexp.MustCompile("`([^`\n]+)`").FindAllStringSubmatch(section, -1) {
+		announced[match[1]] = true
+		for word := range strings.FieldsSeq(match[1]) {
+			announced[routeVariable.ReplaceAllString(word, "{}")] = true
 		}
 	}
-	for _, broken := range breaks {
-		t.Errorf("broken since %s: %s", r, broken)
+
+	return announced
+}
+
+// routeVariable matches a variable in the path of a route. Recordings leave its name out.
+var routeVariable = regexp.MustCompile(`\{\w+\}`)
+
+// breakage is a recorded fact that no longer holds.
+type breakage struct {
+	text string
+	// names are the ways in which the changelog can name what has changed.
+	names []string
+}
+
+func (a announcements) covers(b breakage) bool {
+	return slices.ContainsFunc(b.names, func(name string) bool { return a[name] })
+}
+
+// reportUnannounced fails the test for each break that the changelog does not name.
+func reportUnannounced(t *testing.T, breaks []breakage) {
+	t.Helper()
+
+	announced := readAnnouncements(t)
+	for _, b := range breaks {
+		if !announced.covers(b) {
+			t.Errorf("broken since the previous release: %s; restore it, or name one of %q in the changelog's first section", b.text, b.names)
+		}
+	}
+}
+
+func TestOnlyTheFirstSectionAnnounces(t *testing.T) {
+	announced := parseAnnouncements("# Changelog\n`above`\n## 2.0\nplain\n### Removed\n`dnet ps --wide`, `GET /a/{id}`\n## 1.0\n`earlier`\n")
+
+	for name, want := range map[string]bool{"dnet ps --wide": true, "--wide": true, "/a/{}": true, "above": false, "plain": false, "earlier": false} {
+		if got := announced.covers(breakage{names: []string{"other", name}}); got != want {
+			t.Errorf("%s is announced: %t, want %t", name, got, want)
+		}
 	}
 }
