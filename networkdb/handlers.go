@@ -13,7 +13,7 @@ import (
 )
 
 // NetDbPaths2Func maps URL paths to the HTTP handlers that read and change a database. Pass it to the RegisterHandler
-// method of a diagnostic.Server, together with a *NetworkDB or a *LegacyDB. Entry values are in base64, unless the
+// method of a diagnostic.Server, together with a *NetworkDB. Entry values are in base64, unless the
 // request has the parameter "unsafe".
 var NetDbPaths2Func = map[string]diagnostic.HTTPHandlerFunc{ //nolint:revive // the name in moby/libnetwork
 	"/join":         action("members", func(c call) error { return c.db.Join(c.ctx, strings.Split(c.Get("members"), ",")) }),
@@ -35,7 +35,7 @@ type details = diagnostic.StringInterface
 type call struct {
 	url.Values
 	ctx context.Context
-	db  *NetworkDB
+	db  *node
 	raw bool
 }
 
@@ -46,16 +46,13 @@ func action(parameters string, run func(call) error) diagnostic.HTTPHandlerFunc 
 func query(parameters string, run func(call) (details, error)) diagnostic.HTTPHandlerFunc {
 	required := strings.Fields(parameters)
 	return func(registered any, w http.ResponseWriter, r *http.Request) {
-		if legacy, ok := registered.(*LegacyDB); ok {
-			registered = legacy.NetworkDB
-		}
 		raw, format := diagnostic.ParseHTTPFormOptions(r)
 		var result *diagnostic.HTTPResult
 		if db, ok := registered.(*NetworkDB); !ok {
 			result = diagnostic.FailCommand(fmt.Errorf("the handler was registered with %T, not a database", registered))
 		} else if slices.ContainsFunc(required, func(name string) bool { return !r.Form.Has(name) }) {
 			result = diagnostic.WrongCommand("missing parameter", r.URL.Path+"?"+strings.Join(required, "=...&")+"=...")
-		} else if payload, err := run(call{r.Form, r.Context(), db, raw}); err != nil {
+		} else if payload, err := run(call{r.Form, r.Context(), db.node, raw}); err != nil {
 			result = diagnostic.FailCommand(err)
 		} else {
 			result = diagnostic.CommandSucceed(payload)

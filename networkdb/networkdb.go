@@ -14,10 +14,10 @@ const (
 )
 
 type (
-	// NetworkDB is one node of the gossip database. It is safe for concurrent use.
-	NetworkDB = networkdb.NetworkDB
-	// Config configures a node. Only NodeID is required. Without Keys, traffic is neither encrypted nor authenticated.
-	Config = networkdb.Config
+	// LegacyDB is another name for [NetworkDB].
+	LegacyDB = NetworkDB
+	// LegacyConfig is another name for [Config].
+	LegacyConfig = Config
 	// Entry is a value with its key and the node that owns it.
 	Entry = networkdb.Entry
 	// Event is a CreateEvent, an UpdateEvent or a DeleteEvent.
@@ -39,6 +39,3 @@ type (
 	// TrafficStatus counts what a node has sent.
 	TrafficStatus = networkdb.TrafficStatus
 )
-
-// New starts a node, which the caller must close. For code written against moby/libnetwork, see NewLegacy.
-func New(config Config) (*NetworkDB, error) { return networkdb.New(config) }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// NodeTable is the table name to pass to LegacyDB.Watch to get an event when another node joins or leaves the cluster.
+// NodeTable is the table name to pass to NetworkDB.Watch to get an event when another node joins or leaves the cluster.
 // The value of each event is a NodeAddr in JSON.
 const NodeTable = "NodeTable"
 
@@ -30,7 +30,7 @@ func (c *Channel) Done() <-chan struct{} { return c.done }
 // Watch streams events for the entries that other nodes own. It first reports the existing entries, and then each
 // change. The table, network and key parameters filter the events, and an empty one matches everything. Events of
 // NodeTable are reported only if that table is named explicitly. The returned function ends the watch.
-func (d *LegacyDB) Watch(table, network, key string) (*Channel, func()) {
+func (d *NetworkDB) Watch(table, network, key string) (*Channel, func()) {
 	ctx, cancel := context.WithCancel(d.ctx)
 	out := make(chan Event)
 	send := func(e Event) {
@@ -44,7 +44,7 @@ func (d *LegacyDB) Watch(table, network, key string) (*Channel, func()) {
 	if table == NodeTable {
 		d.running.Go(func() { d.watchNodes(ctx, send) })
 	} else {
-		events, stop := d.NetworkDB.Watch(table, network, key)
+		events, stop := d.node.Watch(table, network, key)
 		context.AfterFunc(ctx, stop)
 		d.running.Go(func() {
 			for e := range events {
@@ -69,7 +69,7 @@ func owner(e Event) string {
 	return ""
 }
 
-func (d *LegacyDB) watchNodes(ctx context.Context, send func(Event)) {
+func (d *NetworkDB) watchNodes(ctx context.Context, send func(Event)) {
 	value := func(p PeerInfo) []byte {
 		encoded, _ := json.Marshal(NodeAddr{net.ParseIP(p.IP)}) // every result of ParseIP can be encoded
 		return encoded

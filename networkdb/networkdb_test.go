@@ -19,15 +19,15 @@ func check(errs ...error) {
 	}
 }
 
-func startNode(name string, port int) *networkdb.LegacyDB {
+func startNode(name string, port int) *networkdb.NetworkDB {
 	config := networkdb.DefaultConfig()
 	config.NodeID, config.BindAddr, config.BindPort = name, "127.0.0.1", port
-	db, err := networkdb.NewLegacy(config)
+	db, err := networkdb.New(config)
 	check(err)
 	return db
 }
 
-func ExampleNewLegacy() {
+func ExampleNew() {
 	a, b := startNode("a", 17951), startNode("b", 17952)
 	defer a.Close()
 	nodes, stopNodes := a.Watch(networkdb.NodeTable, "", "")
@@ -80,7 +80,7 @@ func TestDiagnosticHandlers(t *testing.T) {
 	defer db.Close()
 	server := diagnostic.New()
 	server.Init()
-	server.RegisterHandler(db.NetworkDB, networkdb.NetDbPaths2Func)
+	server.RegisterHandler(db, networkdb.NetDbPaths2Func)
 	listening := httptest.NewServer(server)
 	defer listening.Close()
 	const entry = "entry?nid=n&tname=t&key=k"
@@ -106,7 +106,8 @@ func TestDiagnosticHandlers(t *testing.T) {
 }
 
 func TestCloseEndsWatches(t *testing.T) {
-	db := startNode("a", 17956)
+	db, err := networkdb.NewLegacy(&networkdb.LegacyConfig{BindAddr: "127.0.0.1", BindPort: 17956})
+	check(err)
 	watch, cancel := db.Watch("", "", "")
 	defer cancel()
 	db.Close()
