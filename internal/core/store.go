@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -18,9 +17,6 @@ const (
 	keyMessage  = "outbox/"
 	// keyDamaged is the prefix under which unreadable records are kept, unchanged.
 	keyDamaged = "damaged/"
-	// keyTold is the key prefix under which schemas 1 and 2 noted the networks and endpoints that a plugin had been told
-	// about. Outbox messages have replaced these notes.
-	keyTold = "told/"
 )
 
 // batch gathers the writes of one commit.
@@ -40,8 +36,7 @@ func (b *batch) put(key string, record any) {
 }
 
 // write adds the new record of each pair to the batch. If the "back" parameter is true (a rollback), it adds the old
-// record instead. The "today" callback converts each record to the current schema, because the record may have been
-// read in an older one.
+// record instead. The "today" callback sets each record's schema version.
 func write[R any](b *batch, pairs []cnm.Pair[R], back bool, key func(*R) string, today func(R) *R) {
 	for _, p := range pairs {
 		if back {
@@ -116,49 +111,31 @@ func (c *Core) WriteMessages(ctx context.Context, pairs ...cnm.Pair[cnm.Message]
 // objects orphaned, and deletes them.
 func (c *Core) Load(ctx context.Context) ([]*cnm.Message, error) {
 	var l loaded
-	err := c.store.View(ctx, func(tx cnm.Tx) error { l = loaded{}; return l.read(tx) })
+	err := c.store.View(ctx, func(tx cnm.Tx) error {
+		l = loaded{}
+		if err := l.read(tx); err != nil {
+			return err
+		}
+		return c.migrate(tx, &l)
+	})
 	if err != nil {
 		return nil, err
 	}
 	l.connect()
-	c.dropExecChecks(&l)
 	c.noteDamage(ctx, &l)
 	c.records.Put(&l.Change)
 	return l.messages, nil
 }
 
-// dropExecChecks removes health checks that run a command ("exec:") from the services of cluster networks. Such a check
-// cannot be trusted. Another host could have forged it, and earlier releases stored the check locally when they took
-// over that host's service.
-func (c *Core) dropExecChecks(l *loaded) {
-	global := make(map[string]bool)
-	for _, p := range l.Networks {
-		global[p.Is.ID] = p.Is.Scope == cnm.Global
-	}
-	for _, p := range l.Endpoints {
-		if ep := p.Is; global[ep.NetworkID] && strings.HasPrefix(ep.HealthCheck, cnm.CheckByProgram) {
-			c.log.Warn("load: dropped an exec health check that another host wrote; an earlier release may have run it", "service", ep.Name, "check", ep.HealthCheck)
-			ep.HealthCheck, l.edited = "", append(l.edited, ep)
-		}
-	}
-}
-
-// setAside moves unreadable records under keyDamaged, and writes back the entries that loading converted or edited.
+// setAside moves unreadable records under keyDamaged, and writes the result of the migration.
 func (c *Core) setAside(ctx context.Context, l *loaded) error {
-	var b batch
+	b := l.migrated
 	for key, damage := range l.damaged {
 		b.deletes = append(b.deletes, key)
 		b.puts = append(b.puts, cnm.KeyValue{Key: keyDamaged + key, Value: damage.value})
 	}
 	if len(l.damaged) > 0 {
 		b.put(keyLosses, l.losses)
-	}
-	b.deletes = append(b.deletes, l.replaced...)
-	for _, m := range l.fresh {
-		b.put(keyMessage+m.Key(), m)
-	}
-	for _, ep := range l.edited {
-		b.put(keyEndpoint+ep.ID, ep)
 	}
 	if len(b.puts)+len(b.deletes) == 0 {
 		return nil
@@ -172,13 +149,8 @@ type loaded struct {
 	messages []*cnm.Message
 	damaged  map[string]damage
 	losses   []Loss
-	// fresh holds the outbox messages converted from entries of older schemas.
-	fresh []*cnm.Message
-	// replaced holds the store keys of the older-schema entries that were converted to outbox messages, and are to be
-	// deleted.
-	replaced []string
-	// edited are the endpoints that were changed while loading, and are written back.
-	edited []*cnm.Endpoint
+	// migrated has the writes that bring the store to the current format.
+	migrated batch
 }
 
 type damage struct {
@@ -208,10 +180,8 @@ func (l *loaded) read(tx cnm.Tx) error {
 	if err != nil {
 		return err
 	}
-	if l.losses, err = readLosses(tx); err != nil {
-		return err
-	}
-	return l.readTold(tx)
+	l.losses, err = readLosses(tx)
+	return err
 }
 
 // readAll reads all records under a key prefix. It fails on a record with a newer schema, because skipping that record
@@ -235,12 +205,6 @@ func readAll[R any](tx cnm.Tx, l *loaded, prefix string, check func(r *R, key st
 		if schema < 1 || !fits {
 			l.damaged[entry.Key] = damage{entry.Value, errors.New("its schema version or identity is invalid")}
 			continue
-		}
-		if s, ok := any(r).(*cnm.Sandbox); ok && schema < 3 {
-			if err := upgradeSandbox(s, entry.Value); err != nil {
-				l.damaged[entry.Key] = damage{entry.Value, err}
-				continue
-			}
 		}
 		out = append(out, cnm.Pair[R]{Is: r})
 	}
@@ -273,73 +237,4 @@ func (l *loaded) connect() {
 		kept = append(kept, p)
 	}
 	l.Endpoints = kept
-}
-
-// upgradeSandbox converts the namespace fields of a sandbox stored with schema 1 or 2.
-func upgradeSandbox(s *cnm.Sandbox, value []byte) error {
-	var old struct {
-		Key, Identity                            string
-		Host, External, Handover, Foreign, Ready bool
-	}
-	if err := json.Unmarshal(value, &old); err != nil {
-		return err
-	}
-	s.Namespace = cnm.Namespace{Path: old.Key, Identity: old.Identity}
-	switch {
-	case old.Host:
-		s.Namespace = cnm.Namespace{Kind: cnm.HostNamespace}
-	case old.Handover:
-		s.Namespace.Kind = cnm.Handover
-	case old.Foreign:
-		s.Namespace.Kind = cnm.Given
-	case old.External && old.Ready:
-		s.Namespace.Kind = cnm.Bound
-	case old.External:
-		s.Namespace.Kind = cnm.Awaited
-	}
-	return nil
-}
-
-// readTold converts entries of store schemas 1 and 2 into outbox messages. Those schemas kept an entry under the prefix
-// keyTold for each network or endpoint that a plugin knew about. An entry becomes a message only if its network or
-// endpoint has been deleted, because the plugin must still be told of the deletion.
-func (l *loaded) readTold(tx cnm.Tx) error {
-	entries, err := tx.List(keyTold)
-	if err != nil {
-		return err
-	}
-	known := make(map[string]bool)
-	for _, p := range l.Networks {
-		known[p.Is.ID] = true
-	}
-	for _, p := range l.Endpoints {
-		known[p.Is.ID] = true
-	}
-	for _, entry := range entries {
-		var old struct {
-			Network  cnm.Network
-			Endpoint *cnm.Endpoint
-			Joined   bool
-			Release  *struct{ IPAM, Pool, Address string }
-		}
-		l.replaced = append(l.replaced, entry.Key)
-		if err := json.Unmarshal(entry.Value, &old); err != nil {
-			l.damaged[entry.Key] = damage{entry.Value, err}
-			continue
-		}
-		m := &cnm.Message{Schema: cnm.SchemaVersion, Ended: true}
-		switch {
-		case old.Release != nil:
-			m.IPAM, m.Pool = old.Release.IPAM, old.Release.Pool
-			if old.Release.Address != "" && m.Address.UnmarshalText([]byte(old.Release.Address)) != nil {
-				continue
-			}
-		case known[strings.TrimPrefix(strings.TrimPrefix(entry.Key, keyTold+"endpoint/"), keyTold+"network/")]:
-			continue
-		default:
-			m.Driver, m.Network, m.Endpoint, m.Left = old.Network.Driver, &old.Network, old.Endpoint, old.Joined
-		}
-		l.messages, l.fresh = append(l.messages, m), append(l.fresh, m)
-	}
-	return nil
 }
