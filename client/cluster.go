@@ -2,14 +2,12 @@ package client
 
 import (
 	"context"
-	"errors"
 	"io"
 	"math"
 	"net/http"
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // CreateCluster creates a cluster on the daemon's host. It returns the address and token that other hosts need to join.
@@ -32,11 +30,7 @@ func (c *Client) InviteHosts(ctx context.Context, life time.Duration) (httpapi.C
 // records in the cluster store.
 func (c *Client) InviteWorkers(ctx context.Context, life time.Duration) (httpapi.ClusterInvitation, error) {
 	asked := httpapi.ClusterInvite{Seconds: int(math.Ceil(life.Seconds())), Role: httpapi.RoleWorker}
-	out, err := ask[httpapi.ClusterInvitation](ctx, c, post(asked, "cluster", "tokens"))
-	if err == nil && out.Role != httpapi.RoleWorker {
-		return httpapi.ClusterInvitation{}, cnm.E("invite workers", cnm.Unsupported, errors.New("the daemon is too old for roles; upgrade it"))
-	}
-	return out, err
+	return ask[httpapi.ClusterInvitation](ctx, c, post(asked, "cluster", "tokens"))
 }
 
 // RecoverCluster makes the daemon's host the only etcd member of a cluster that has lost quorum, using its etcd data

@@ -95,8 +95,7 @@ type ClusterInvitation struct {
 	Token string `json:"token"`
 	// Expires is when the token becomes invalid.
 	Expires time.Time `json:"expires"`
-	// Role is "worker" if hosts that join with the token become workers. Older daemons ignore the requested role, and
-	// omit this field.
+	// Role is "worker" if hosts that join with the token become workers.
 	Role string `json:"role,omitempty"`
 	// Warning describes a problem that may prevent other hosts from joining the new cluster.
 	Warning string `json:"warning,omitempty"`

@@ -88,7 +88,7 @@ func (g *gate) options() []grpc.ServerOption {
 }
 
 // checkSuccessor returns the member's generation. It returns an error if the client has seen cluster data that this member
-// is not a successor of. Clients of release 0.5.0 and older do not send what they have seen.
+// is not a successor of. A client that has seen none sends nothing.
 func (g *gate) checkSuccessor(ctx context.Context) (*storedGeneration, error) {
 	member := g.member.Load()
 	if member == nil {

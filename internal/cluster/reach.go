@@ -8,8 +8,8 @@ import (
 // IPv6Room is how much longer an IPv6 header is than an IPv4 one, in bytes.
 const IPv6Room = 20
 
-// Reach is what a host publishes so that others find a path to it through NAT and firewalls. Hosts of earlier releases,
-// and hosts that use an external cluster store, do not publish it.
+// Reach is what a host publishes so that others find a path to it through NAT and firewalls. Hosts that use an
+// external cluster store do not publish it.
 type Reach struct {
 	// Key is the public key that authenticates the host in NAT traversal pings and to relays. Unlike the host's
 	// WireGuard keys, it is never rotated.

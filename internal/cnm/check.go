@@ -199,8 +199,9 @@ func mergePorts(bindings []PortBinding) []PortBinding {
 }
 
 // KeepPorts chooses between a sandbox's recorded port bindings and the newly checked ones. It returns the recorded bindings
-// if the checked ones are the same ports merged into ranges, and otherwise the checked ones. Releases before 0.6.0 recorded
-// ranges port by port. These ports are reserved as recorded, so reserving the merged range would conflict with them.
+// if the checked ones are the same ports merged into ranges, and otherwise the checked ones. A record has unmerged
+// ports if a declaration has added some, and in the oldest stored data. These ports are reserved as recorded, so reserving the
+// merged range would conflict with them.
 func KeepPorts(recorded, checked []PortBinding) []PortBinding {
 	if slices.Equal(mergePorts(recorded), checked) {
 		return recorded
@@ -226,7 +227,7 @@ func (b PortBinding) check() error {
 }
 
 // checkIngressPorts validates and returns the service ports that are published on all hosts. If there are at most
-// maxIngressPorts ports, each gets its own binding, because hosts of an earlier release do not understand ranges.
+// maxIngressPorts ports, each gets its own binding, which is the form that stored records have.
 // Otherwise consecutive ports are merged into ranges.
 func (e *Endpoint) checkIngressPorts() ([]PortBinding, error) {
 	var out []PortBinding
@@ -263,7 +264,7 @@ func (e *Endpoint) checkIngressPorts() ([]PortBinding, error) {
 	if count <= maxIngressPorts {
 		return singlePorts(out), nil
 	}
-	if len(out) > maxIngressPorts { // a shorter list stays as hosts of earlier releases compute it
+	if len(out) > maxIngressPorts { // a shorter list keeps the form that stored records have
 		out = mergePorts(out)
 	}
 	return out, checkIngressRanges(out)

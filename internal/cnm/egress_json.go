@@ -1,46 +1,22 @@
 package cnm
 
-import (
-	"encoding/json"
-	"slices"
-	"time"
-)
+import "encoding/json"
 
-// storedEgress is the JSON form of Egress, laid out for compatibility with an older release (0.3.0). That
-// release reads only Allow and Audit. If Allow held a destination that it cannot parse, it would enforce none of the
-// network's policies. Newer kinds of destination are therefore kept out of Allow, and the older release enforces the
-// policy without them.
-type storedEgress struct {
-	// Allow holds the destinations that every release can parse.
-	Allow []Destination `json:"allow,omitempty"`
-	Audit bool          `json:"audit,omitempty"`
-	// Destinations holds all destinations, including kinds that older releases cannot parse. It is empty if the Allow
-	// field already lists every destination.
-	Destinations []Destination `json:"destinations,omitempty"`
-	KeepOpen     time.Duration `json:"keepOpen,omitempty"`
-}
-
-// isRecent reports whether the destination uses an option that only hosts with CanEgressOptions understand.
-func (d Destination) isRecent() bool { return d.Lookup || d.Network != "" }
-
-// MarshalJSON implements json.Marshaler.
-func (e Egress) MarshalJSON() ([]byte, error) {
-	out := storedEgress{Allow: e.Allow, Audit: e.Audit, KeepOpen: e.KeepOpen}
-	if slices.ContainsFunc(e.Allow, Destination.isRecent) {
-		out.Allow, out.Destinations = slices.DeleteFunc(slices.Clone(e.Allow), Destination.isRecent), e.Allow
-	}
-	return json.Marshal(out)
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
+// UnmarshalJSON implements json.Unmarshaler. It also reads the records of release 0.10.0 and earlier, which may have only some
+// destinations under "allow", and all of them under "destinations".
 func (e *Egress) UnmarshalJSON(text []byte) error {
-	var in storedEgress
+	type plain Egress
+	var in struct {
+		plain
+		Destinations []Destination `json:"destinations"`
+	}
 	if err := json.Unmarshal(text, &in); err != nil {
 		return err
 	}
+
+	*e = Egress(in.plain)
 	if len(in.Destinations) > 0 {
-		in.Allow = in.Destinations
+		e.Allow = in.Destinations
 	}
-	*e = Egress{Allow: in.Allow, Audit: in.Audit, KeepOpen: in.KeepOpen}
 	return nil
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// EgressSchemaVersion is the schema version of stored networks that have egress policies. Earlier releases refuse a
-// record of this version. They would otherwise mistake its egress policies for ingress policies.
+// EgressSchemaVersion is the schema version of stored networks that have egress policies. Release 0.10.0 refuses this
+// version in any other record.
 const EgressSchemaVersion = 4
 
 // HasEgress reports whether the network has an egress policy. The network may be nil.

@@ -20,7 +20,7 @@ const (
 // PolicyHistory records when each policy of a cluster network was last changed. It lets a host tell a deleted policy
 // from one that the cluster store has lost in a recovery. All times are Unix milliseconds.
 //
-// Releases up to 0.7.0 leave the history as it is when they change a policy, so the store's version of it wins.
+// In stored data, a policy may have changed without its history. The store's version of such a policy wins.
 type PolicyHistory struct {
 	// Changed has the time at which each policy was created, edited or deleted, by name.
 	Changed map[string]int64 `json:"changed,omitempty"`

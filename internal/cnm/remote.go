@@ -46,9 +46,10 @@ type RemoteEndpoint struct {
 	// and otherwise the one named by MemberOf.
 	IngressPorts []PortBinding `json:"ingressPorts,omitempty"`
 	MemberOf     string        `json:"memberOf,omitempty"`
-	// DNSRR is [Endpoint.DNSRR], for the service MemberOf. Hosts before 0.9.0 ignore it, and answer with the VIP.
+	// DNSRR is [Endpoint.DNSRR], for the service MemberOf.
 	DNSRR bool `json:"dnsrr,omitempty"`
-	// AllPorts is set if IngressPorts leaves out ports that the service waits for; see [RemoteEndpoint.SetPorts].
+	// AllPorts is set in a record of release 0.10.0 or earlier whose IngressPorts leave out the ports that the service waits
+	// for. Read both through [RemoteEndpoint.Ports].
 	AllPorts   []PortBinding `json:"allPorts,omitempty"`
 	PortClaims []PortClaim   `json:"portClaims,omitempty"`
 	// Reached4 and Reached6 are true if the endpoint's host can forward external IPv4 or IPv6 traffic to it.
@@ -59,13 +60,13 @@ type RemoteEndpoint struct {
 	OtherPolicies bool `json:"otherPolicies,omitempty"`
 	// Implied is true for a service that was created with its first backend and is deleted with its last.
 	Implied bool `json:"implied,omitempty"`
-	// Reservations is [Endpoint.Reservations]. A host before 0.10.0 drops them if it takes the service over.
+	// Reservations is [Endpoint.Reservations].
 	Reservations []Reservation `json:"reservations,omitempty"`
 	// ServiceOptions is set if the endpoint is a service.
 	ServiceOptions
 	// Withheld holds, by service name, the reason why this endpoint is not a ready backend of that service.
 	Withheld map[string]string `json:"withheld,omitempty"`
-	// NotListening is [Named.NotListening]. Hosts before 0.7.0 ignore it, and treat the endpoint as ready.
+	// NotListening is [Named.NotListening].
 	NotListening []string `json:"notListening,omitempty"`
 	// Ended is true once a drain is over and the backend's open service connections must be closed.
 	Ended bool `json:"ended,omitempty"`

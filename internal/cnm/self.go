@@ -52,9 +52,6 @@ type Underlay struct {
 	LinkMTU, PathMTU int
 	// MTU is the lowest underlay MTU among all hosts. Zero means netstate.DefaultMTU.
 	MTU int
-	// AlignedMTU is true if the MTU of encrypted networks is rounded down to a multiple of WireGuard's padding size. All
-	// hosts must use the same MTU, so it is false while any host runs an earlier release, which does not round.
-	AlignedMTU bool
 }
 
 // WireGuardLink is the WireGuard link for one of this host's keys.
@@ -88,7 +85,7 @@ func (s *Self) VTEP(n *Network, encrypted bool) netip.Addr {
 // SameLinks reports whether s and o have the same tunnel addresses and MTU settings, so that networks and containers
 // need no update.
 func (s *Self) SameLinks(o *Self) bool {
-	return s.Address == o.Address && s.MTU == o.MTU && s.AlignedMTU == o.AlignedMTU && s.SwarmAddress == o.SwarmAddress
+	return s.Address == o.Address && s.MTU == o.MTU && s.SwarmAddress == o.SwarmAddress
 }
 
 // Self returns this host's record, which is never nil.

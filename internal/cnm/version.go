@@ -15,7 +15,7 @@ func CheckVersion(stored, highest int) error {
 }
 
 // MarshalList encodes structs as a JSON array, and adds a "version" field to each element. The array is not wrapped in a
-// versioned object, so that older releases, which expect a bare array, can still read it.
+// versioned object, because the stored lists without versions are bare arrays too.
 func MarshalList[T any](list []T, version int) ([]byte, error) {
 	text, err := json.Marshal(list)
 	if err != nil {

@@ -189,8 +189,7 @@ type Attempt struct {
 	Client *agent.Peer
 }
 
-// AskClients asks up to "most" other hosts to open test connections to the question's ports of this host. A host that
-// runs an older release answers without connecting.
+// AskClients asks up to "most" other hosts to open test connections to the question's ports of this host.
 func (h *ClusterState) AskClients(ctx context.Context, e engine.Inside, outside netip.Addr, q HostQuestion, most int) (out []Attempt) {
 	ports := q.Connect
 	if q.Port != 0 {

@@ -27,19 +27,17 @@ type Sought struct {
 	Port     uint16            `json:"port,omitempty"`
 }
 
-// locateRequest carries a Sought. Releases before 0.9.0 handle Wait instead, which they answer at once. Without it, they would
-// start a connectivity test.
+// locateRequest carries a Sought.
 type locateRequest struct {
-	Locate Sought   `json:"locate"`
-	Wait   struct{} `json:"wait"`
+	Locate Sought `json:"locate"`
 }
 
 type locateReply struct {
 	Matches bool `json:"found"`
 }
 
-// Locate returns the other hosts that say that they have an address, or publish a port. It leaves out the hosts that are down,
-// do not answer or run an earlier release. A worker finds none.
+// Locate returns the other hosts that say that they have an address, or publish a port. It leaves out the hosts that are down
+// or do not answer. A worker finds none.
 func Locate(ctx context.Context, e engine.Inside, sought Sought) []agent.Peer {
 	state := ClusterStateOf(e)
 	peers := slices.DeleteFunc(state.Peers, func(p agent.Peer) bool { return state.StateOf(p).Off() })

@@ -76,7 +76,7 @@ func (s *Server) askFlows(ctx context.Context, hosts []httpapi.FlowHost, asked f
 		case answers[h.ID] == nil:
 			reply.Error = "its daemon does not answer"
 		case json.Unmarshal(answers[h.ID], &answer) != nil || answer.Flows == nil:
-			reply.Error = "it runs an earlier release, which records no flows; upgrade it to 0.3.0 or later"
+			reply.Error = "its answer cannot be read"
 		default:
 			reply = *answer.Flows
 		}

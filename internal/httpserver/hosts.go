@@ -1,12 +1,10 @@
 package httpserver
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -147,7 +145,7 @@ func (s *Server) reachHosts(r *request, lastView bool) ([]httpapi.ReachHost, err
 		out = append(out, httpapi.ReachHost{Networks: networks, Host: httpapi.Host{
 			ID: h.ID, Name: h.Name, Address: h.Address, Seen: h.Seen, Endpoints: h.Endpoints,
 			Rotation: h.Rotation, Keys: len(h.Keys), Waits: h.Waits,
-			Store: slices.Contains(keepers, h.Address), Self: h.ID == s.engine.ID(), Format: formatOf(h), Release: releaseOf(h),
+			Store: slices.Contains(keepers, h.Address), Self: h.ID == s.engine.ID(), Format: h.Reads, Release: h.AnnouncedRelease(),
 			Status: states[h.ID].Status, Daemon: states[h.ID].Daemon, NAT: h.Reach != nil && h.Reach.NAT, MTU: h.MTU, Worker: h.Restricted,
 		}})
 	}
@@ -183,29 +181,6 @@ func (s *Server) addPaths(out []httpapi.ReachHost, hosts []engine.ClusterHost) {
 			}
 		}
 	}
-}
-
-// formatOf returns the highest version of the cluster store's record format that a host can read. A host that runs the
-// first release does not announce one, so it gets cluster.FirstVersion.
-func formatOf(h engine.ClusterHost) int {
-	if h.Schema == 0 && h.Reads == 0 {
-		return cluster.FirstVersion
-	}
-	return cmp.Or(h.Reads, cluster.RecordVersion)
-}
-
-var releaseNumber = regexp.MustCompile(`^\d{1,4}\.\d{1,4}\.\d{1,4}$`)
-
-// releaseOf returns the release that a host announces, provided that it is a plain version number. Older releases announce
-// none, but each of them can be identified by its format number.
-func releaseOf(h engine.ClusterHost) string {
-	switch {
-	case releaseNumber.MatchString(h.Release):
-		return h.Release
-	case h.Seen.IsZero() && h.Reads == 0: // the host has no valid record
-		return ""
-	}
-	return map[int]string{1: "0.1.0", 3: "0.2.0", 4: "0.3.0", 5: "0.4.0", 6: "0.5.0"}[formatOf(h)]
 }
 
 func (s *Server) rotateKeys(r *request) (any, error) {

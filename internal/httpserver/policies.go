@@ -18,8 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
-// policyRoutes returns the HTTP routes for network policies. Egress policies are listed and created at a separate path,
-// because clients and daemons of earlier releases would mistake them for ingress policies.
+// policyRoutes returns the HTTP routes for network policies. Egress policies are listed and created at a separate path.
 func policyRoutes() []route {
 	const of, egress = "/policies", "/egress-policies"
 	return []route{

@@ -223,8 +223,7 @@ func (d *differ) keepsFastPath(link string) bool {
 	if !there || !wanted || d.lost(linkKey{"", link}) || d.lost(linkKey{"", want.Bridge}) {
 		return false
 	}
-	gainsGateway := have.Bridge == "" && have.MAC.IsZero() // after an upgrade from 0.5.0
-	sameAddresses := (have.MAC == want.MAC || gainsGateway) && slices.Equal(have.Addresses, want.Addresses)
+	sameAddresses := have.MAC == want.MAC && slices.Equal(have.Addresses, want.Addresses)
 	return have.Blocked || (!have.Damaged && have.Bridge == want.Bridge && sameAddresses)
 }
 

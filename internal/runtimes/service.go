@@ -43,9 +43,7 @@ func (f *follower) readService(sb *cnm.Sandbox, c container, d *description, fro
 	switch {
 	case len(labels) == 0:
 	case !slices.ContainsFunc(d.members, mayServe):
-		if !slices.ContainsFunc(f.siblings(sb), joined) {
-			d.complain("label %s needs a network that was created with -o network=NAME", labelService)
-		}
+		d.complain("label %s needs a network that was created with -o network=NAME", labelService)
 	case errors.Is(unread, errNotFound):
 		err = errors.New("its image was deleted before the daemon could check that they do not come from it")
 	case unread != nil:

@@ -1,6 +1,7 @@
 package addhosts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,9 @@ import (
 
 	"github.com/docker/libnetwork/cmd/internal/sshlogin"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/release"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
@@ -132,6 +135,7 @@ func planUpgrade(hosts []*host, r request) plan {
 	for _, h := range hosts {
 		p.refuseOnError(h, p.planHostUpgrade(h))
 	}
+	p.refuseSkippedRelease(hosts)
 	p.noteOlderHosts(hosts)
 
 	return p.plan
@@ -183,6 +187,35 @@ func describeRestart(f facts) string {
 		return "restart the daemon, which runs " + f.daemonVersion
 	}
 	return "start the daemon"
+}
+
+// refuseSkippedRelease refuses an upgrade that would put a release after cluster.Previous beside one before it. That concerns the
+// named hosts, and the other hosts of their clusters.
+func (p *planner) refuseSkippedRelease(hosts []*host) {
+	if release.Compare(release.Number(p.version), cluster.Previous) <= 0 {
+		return
+	}
+
+	refuse := func(name, installed string) {
+		if release.IsKnownBefore(installed, cluster.Previous) {
+			p.refusals = append(p.refusals, fmt.Errorf("%s: it has dnet %s, which cannot share a cluster with %s; %s",
+				name, installed, release.Number(p.version), cluster.UpgradeAdvice))
+		}
+	}
+
+	seen := make(map[string]bool)
+	for _, h := range hosts {
+		seen[h.facts.id] = true
+		refuse(h.name, cmp.Or(h.facts.daemonVersion, h.facts.version))
+	}
+	for _, h := range hosts {
+		for _, entry := range h.cluster {
+			if !seen[entry.ID] && entry.Status != httpapi.HostDown {
+				refuse(fmt.Sprintf("host %q", entry.Name), entry.Release)
+			}
+			seen[entry.ID] = true
+		}
+	}
 }
 
 // noteOlderHosts names the hosts of the same cluster that the command leaves at an older release.

@@ -163,8 +163,7 @@ func (a *app) examine(ctx context.Context, c *client.Client, fix, rollback bool)
 	return a.addVersionWarning(ctx, c, a.addOwnComposeWarnings(c, findings, rollback))
 }
 
-// addVersionWarning adds a warning after the other problems if the daemon's version differs from this program's. The
-// client makes this check, because an old daemon does not have it.
+// addVersionWarning adds a warning after the other problems if the daemon's version differs from this program's.
 func (a *app) addVersionWarning(ctx context.Context, c *client.Client, findings []httpapi.Finding) ([]httpapi.Finding, error) {
 	if a.usesSSH() { // this program is not part of the host's installation
 		return findings, nil

@@ -78,7 +78,7 @@ member that returns keeps them in cluster-copies/. FILE may also be one of these
 			return nil
 		}
 
-		// Go on after an error: an older daemon can restore but not inspect, and the restore reports a bad file itself.
+		// Go on after an error: the restore reports a bad file itself.
 		if backup, err := c.InspectClusterBackup(ctx, path); err == nil {
 			showBackup(a.notef, backup)
 			a.notef("\n")

@@ -35,12 +35,11 @@ func (a *app) fixFirewall(ctx context.Context, c *client.Client, findings []http
 			continue
 		}
 
-		// RunIn identifies the daemon's machine and network namespace, and apiconn.Namespace those of this process. A
-		// daemon of an earlier release leaves RunIn empty.
+		// RunIn identifies the daemon's machine and network namespace, and apiconn.Namespace those of this process.
 		daemonIsLocal := strings.HasPrefix(c.Address(), "unix://")
 		sameNamespace := daemonIsLocal && f.RunIn != "" && f.RunIn == apiconn.Namespace()
 		if !sameNamespace {
-			return errors.New("fix the firewall: the daemon is remote, in another network namespace or of an earlier release; " +
+			return errors.New("fix the firewall: the daemon is remote, or in another network namespace; " +
 				`run the commands that "dnet doctor" prints on its host`)
 		}
 		commands = append(commands, f.Fix)

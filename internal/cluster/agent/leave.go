@@ -82,7 +82,7 @@ func (a *Agent) MayLeave() error {
 }
 
 // errWorkerManages returns the error for a worker host that cannot leave because it manages a declared (explicitly
-// created) service. A worker may not transfer such a service, but may have got it from a host of an earlier release.
+// created) service. A worker may not transfer such a service, but stored data may assign one to it.
 func errWorkerManages(service *cnm.Endpoint) error {
 	return cnm.E("", cnm.Forbidden, fmt.Errorf(
 		`this worker manages service %q, and cannot hand it over; first remove this host with "dnet cluster rm --force" on an administrator host`,

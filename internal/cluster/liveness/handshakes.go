@@ -15,7 +15,7 @@ const (
 	// sessionTime is how long WireGuard uses a session (REJECT_AFTER_TIME).
 	sessionTime = 3 * time.Minute
 	// The host with the greater public key restarts an unfinished handshake after restartFirst. The other host does so
-	// after restartSecond, in case the first host's daemon is stopped or is too old to restart handshakes. Both delays
+	// after restartSecond, in case the first host's daemon is stopped. Both delays
 	// are longer than a round trip, and shorter than WireGuard's own retry.
 	restartFirst, restartSecond = time.Second, 2500 * time.Millisecond
 )

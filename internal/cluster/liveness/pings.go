@@ -16,8 +16,7 @@ const PingInterval = 2 * time.Second
 // Ping uses ICMP echo to check the hosts whose heartbeats are overdue, and reports whether any host has gone down or
 // come up. A host counts as down if it does not answer a ping sent from the given network namespace.
 //
-// Ping is the fallback for hosts that do not support our liveness probes. Those are all hosts in a cluster without
-// tunnels, and hosts that run release 0.2.0.
+// Ping takes the place of the liveness probes in a cluster without tunnels.
 func (m *Monitor) Ping(ctx context.Context, namespace string, overdue []cluster.Host) (changed bool) {
 	hosts := slices.DeleteFunc(overdue, func(h cluster.Host) bool { return !h.Address.IsValid() })
 	var requests []echo.Request

@@ -33,9 +33,9 @@ type Backup struct {
 	Authority    []byte         `json:"authority"`
 	AuthorityKey []byte         `json:"authority_key"`
 	Records      []cnm.KeyValue `json:"records"`
-	// History is the store's history just before the records were read. Releases before 0.6.0 omit it.
+	// History is the store's history just before the records were read. The oldest backups lack it.
 	History lineage.History `json:"history,omitzero"`
-	// Taken is when the records were read. Releases before 0.7.0 omit it.
+	// Taken is when the records were read. The oldest backups lack it.
 	Taken time.Time `json:"taken,omitzero"`
 }
 

@@ -19,8 +19,8 @@ const MaxCopies = 3
 
 // Files beside etcd's own, in a member's directory.
 const (
-	// unorderedFile marks data that was set aside in favour of an etcd member of release 0.5.0 or older. Such a member records no
-	// history, so the histories cannot show which data is newer.
+	// unorderedFile marks a stored copy that gave way to an etcd member without a history, so that the histories cannot show
+	// which data is newer.
 	unorderedFile = "unordered"
 	// lastWriteFile exists from a member's start until it has quorum. It preserves the modification time of the
 	// write-ahead log, because etcd touches the log at each start.
@@ -120,10 +120,10 @@ func (f Directory) SameCluster(d Data) bool {
 }
 
 // SetAside moves the data of this host's etcd member, which must be stopped, to the copies directory. It returns the new path, or "" if
-// the member has no data. Pass false for ordered if the data is given up in favour of a member of release 0.5.0 or older.
-func (f Directory) SetAside(ordered bool) (Data, error) { return f.setAside(f.Data(), ordered) }
+// the member has no data.
+func (f Directory) SetAside() (Data, error) { return f.setAside(f.Data()) }
 
-func (f Directory) setAside(d Data, ordered bool) (Data, error) {
+func (f Directory) setAside(d Data) (Data, error) {
 	op := fmt.Sprintf("set the etcd data in %q aside", string(d))
 	if d.Written().IsZero() {
 		return "", d.Discard()
@@ -138,11 +138,6 @@ func (f Directory) setAside(d Data, ordered bool) (Data, error) {
 	}
 	for _, path := range d.glob("member/wal/*.tmp") { // etcd's next segment, which is empty
 		_ = os.Remove(path) // it only takes room
-	}
-	if !ordered {
-		if err := os.WriteFile(d.file(unorderedFile), nil, 0o600); err != nil {
-			return "", cnm.E(op, cnm.Forbidden, err)
-		}
 	}
 	if err := durable.MkdirAll(f.copiesDir(), 0o700); err != nil {
 		return "", cnm.E(op, cnm.Forbidden, err)

@@ -24,7 +24,7 @@ const (
 	dumpVersion = 1
 )
 
-// ErrKeyRefused says that the etcd member does not share the CA key, as before release 0.7.0. Do not modify it.
+// ErrKeyRefused says that the etcd member does not share the CA key, as when etcd has just grown. Do not modify it.
 var ErrKeyRefused = errors.New("the etcd member does not share the CA key")
 
 // savedDump is the content of dumpFile.
@@ -107,4 +107,4 @@ func (c Client) fetchAuthority(ctx context.Context) (*ca.Authority, error) {
 }
 
 // SetStandbyAside moves the standby backup to the copies directory. It returns the new path, or "" if there is no standby backup.
-func (f Directory) SetStandbyAside() (Data, error) { return f.setAside(f.Standby(), true) }
+func (f Directory) SetStandbyAside() (Data, error) { return f.setAside(f.Standby()) }

@@ -78,8 +78,7 @@ func (c Client) dialHost(ctx context.Context, at string, accept func(ca.Host) bo
 	})
 }
 
-// AskStanding asks an administrator host, given by name or address with an optional port. The error is Unsupported if
-// it runs release 0.5.0 or older.
+// AskStanding asks an administrator host, given by name or address with an optional port.
 func (c Client) AskStanding(ctx context.Context, host string) (out Standing, err error) {
 	at, err := withJoinPort(host)
 	if err != nil {

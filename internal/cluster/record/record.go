@@ -1,7 +1,7 @@
 // Package record decodes and validates the records that hosts write to the cluster store. Unknown fields are ignored.
 //
 // Records are validated twice. An etcd member validates a worker host's write before committing it. Every host also
-// validates the records that it reads, because the etcd member may run an older release.
+// validates the records that it reads, because an external store validates nothing.
 package record
 
 import (
@@ -64,8 +64,8 @@ func Outline(key string, value []byte) *cluster.RemoteEndpoint {
 // Admission is the record that allows a host to use the built-in etcd. It adds the host's role to [cluster.Admission].
 type Admission struct {
 	cluster.Admission
-	// Worker is true if the host has the worker role. The role is also in the host's certificate, but a CA of an older
-	// release omits the role when it renews the certificate.
+	// Worker is true if the host has the worker role. The role is also in the host's certificate, but some stored
+	// certificates lack it.
 	Worker bool `json:"worker,omitempty"`
 }
 

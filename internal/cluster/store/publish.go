@@ -258,7 +258,7 @@ func (t *Table) prepareService(tx cnm.Tx, key string, p *cluster.RemoteEndpoint,
 	case t.overrides(key, stored, p):
 		found.handed[key] = stored
 		return false, nil
-	case t.isDeclared(stored) && stored.Node != t.Node: // without a notice, an older host would write its record again
+	case t.isDeclared(stored) && stored.Node != t.Node: // the notice tells that host to delete its own record
 		return true, put(tx, takenKey(stored.Node, idOf(key)), count{Schema: cluster.FirstVersion})
 	}
 	return !stored.Equal(p), nil

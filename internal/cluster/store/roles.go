@@ -5,7 +5,7 @@ import (
 	"maps"
 )
 
-// keyRoles is the entry of the saved view that holds the hosts' roles. Releases before 0.6.0 ignore it.
+// keyRoles is the entry of the saved view that holds the hosts' roles.
 const keyRoles = "roles"
 
 // roles says which hosts are workers. It is saved with the view, so that a host which starts without quorum does not take

@@ -126,7 +126,7 @@ func (t *Table) AwaitClaims(ctx context.Context, networkID string, done func() (
 		}
 		w.add(t, shared.Keys, ignore)
 		for _, node := range releasing {
-			w.add(t, t.Acks.prefixOf(networkID, node), ignore)
+			w.add(t, receiptsOf(networkID, node), ignore)
 		}
 		return false
 	})

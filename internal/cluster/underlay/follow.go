@@ -17,9 +17,10 @@ const keyUnderlay = "underlay"
 // has read the other hosts' records again.
 type storedMTU struct {
 	// Version is the record's format version. The first version is 0, which is omitted.
-	Version int  `json:"version,omitempty"`
-	MTU     int  `json:"mtu"`
-	PathMTU int  `json:"path,omitempty"`
+	Version int `json:"version,omitempty"`
+	MTU     int `json:"mtu"`
+	PathMTU int `json:"path,omitempty"`
+	// Aligned is always true. Without it, release 0.10.0 starts with an MTU that is not rounded for WireGuard.
 	Aligned bool `json:"aligned,omitempty"`
 }
 
@@ -61,7 +62,7 @@ func (u *Underlay) Follow(ctx context.Context) {
 }
 
 func (u *Underlay) commit(ctx context.Context, is cnm.Underlay) error {
-	value, err := json.Marshal(storedMTU{MTU: is.MTU, PathMTU: is.PathMTU, Aligned: is.AlignedMTU})
+	value, err := json.Marshal(storedMTU{MTU: is.MTU, PathMTU: is.PathMTU, Aligned: true})
 	if err != nil {
 		return err
 	}

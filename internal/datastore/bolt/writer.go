@@ -7,8 +7,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// This file finds out which release last wrote a database file. Releases before 0.6.0 do not record their version, and may
-// run again after a rollback. So each of our commits stamps a bucket with its transaction ID. If the stamp is lower than the
+// This file finds out which release last wrote a database file. Releases before 0.6.0 do not record their version, so each of our commits stamps a bucket with its transaction ID. If the stamp is lower than the
 // file's transaction ID, an older release has committed since. The stamp is stored as the bucket's sequence number, which is
 // on a page that every commit rewrites anyway.
 

@@ -2,13 +2,11 @@ package doctor
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/agent"
-	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
@@ -109,8 +107,6 @@ func (x *examination) checkStandby() []complaint {
 		return []complaint{inform(shellcmd.Steps("Only if the etcd member's host is lost for good, run on this host:", "  dnet cluster recover"), "%s", kept)}
 	case x.quorumLost() || standby.Err == nil:
 		return []complaint{inform("", "%s", kept)}
-	case errors.Is(standby.Err, membership.ErrKeyRefused):
-		return []complaint{inform("upgrade the etcd member to 0.7.0 or later; until then, take backups with: dnet cluster backup", "%s, because the etcd member does not share the CA key", kept)}
 	}
 	return []complaint{warn("remove that cause; until then, a recovery on this host would roll back the later changes",
 		"%s, and cannot update it: %s", kept, diag.Plain(standby.Err.Error()))}

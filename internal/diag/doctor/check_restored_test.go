@@ -35,7 +35,6 @@ func TestAftermathIsReported(t *testing.T) {
 		{replacedNetwork(store.Replacement{Deleted: "old"}, n), "info", `"old" was deleted`, "dnet repair"},
 		{standby(false, nil), "info", "has a standby backup", "dnet cluster recover"},
 		{standby(true, errors.New("no space")), "warning", "cannot update it: no space", "remove that cause"},
-		{standby(true, membership.ErrKeyRefused), "info", "does not share", "upgrade"},
 	} {
 		if c.got.level != c.level || !strings.Contains(c.got.message, c.says) || !strings.Contains(c.got.fix, c.fix) {
 			t.Errorf("got %+v, want the %s %q with %q", c.got, c.level, c.says, c.fix)

@@ -42,7 +42,7 @@ const (
 
 // faultReport is a host's answer to HostQuestion.Faults.
 type faultReport struct {
-	// Checked is false in the answer of an earlier release, which takes the request for another.
+	// Checked is false if the host has not answered, or its daemon is still starting.
 	Checked bool     `json:"checked"`
 	Faults  []string `json:"faults,omitempty"`
 	// Routed is true if the host has an IPv4 default route.

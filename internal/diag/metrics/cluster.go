@@ -1,7 +1,6 @@
 package metrics
 
 import (
-	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -23,7 +22,7 @@ func (s *sample) cluster() {
 		id := cluster.ShortNode(p.ID)
 		s.put(metricPeerUp, digit(!p.Down()), p.Name, id)
 		s.put(metricPeerSeen, time.Since(p.Seen).Seconds(), p.Name, id)
-		s.put(metricPeerReads, float64(cmp.Or(p.Reads, cluster.RecordVersion)), p.Name, id)
+		s.put(metricPeerReads, float64(p.Reads), p.Name, id)
 	}
 }
 

@@ -160,7 +160,7 @@ func (rc *remoteCheck) connectFromOutside(
 		attempts = clusterState.AskClients(ctx, e, target.Addr(), diag.HostQuestion{Port: target.Port()}, hostsToAsk)
 	}
 
-	if len(attempts) == 0 || attempts[0].Tried == 0 { // an older release answers without connecting
+	if len(attempts) == 0 || attempts[0].Tried == 0 {
 		rc.trace.note(diag.PlaceOutside,
 			"a firewall in front of this host would go unnoticed: no other host played an outside client")
 		return

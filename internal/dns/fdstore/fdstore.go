@@ -146,9 +146,8 @@ func (s *Store) store(name string, conn syscall.Conn) error {
 	return errors.Join(controlErr, err)
 }
 
-// listenerName returns the name under which systemd stores one of the daemon's own listeners. It must have the same prefix
-// as the DNS sockets. After a downgrade, an older daemon closes unknown sockets with that prefix, but would serve its whole
-// REST API on any other socket.
+// listenerName returns the name under which systemd stores one of the daemon's own listeners. It has the same prefix
+// as the DNS sockets, so that no daemon serves its REST API on it.
 func listenerName(name string) string { return nameOf("+" + name) }
 
 // TakeListener returns the listener that an earlier process gave to KeepListener, or nil.

@@ -69,7 +69,7 @@ func TestParts(t *testing.T) {
 			},
 		},
 		{cnm.Self{Underlay: at("2001:db8::1", 0), WireGuard: wireGuard()}, map[string]string{"encrypted": "true"}, []string{"mtu 1420", "mtu 1350"}},
-		{cnm.Self{Underlay: cnm.Underlay{Address: netip.MustParseAddr("192.0.2.1"), MTU: 1492, AlignedMTU: true}, WireGuard: wireGuard()}, map[string]string{"encrypted": ""}, []string{"wireguard mtu 1570", "mtu 1354"}},
+		{cnm.Self{Underlay: cnm.Underlay{Address: netip.MustParseAddr("192.0.2.1"), MTU: 1492}, WireGuard: wireGuard()}, map[string]string{"encrypted": ""}, []string{"wireguard mtu 1570", "mtu 1354"}},
 		{cnm.Self{Underlay: at("192.0.2.1", 1492), WireGuard: wireGuard()}, map[string]string{"encrypted": ""}, []string{"wireguard mtu 1432", "mtu 1362"}},
 		{cnm.Self{Underlay: at("192.0.2.1", 0), WireGuard: wireGuard()}, map[string]string{"encrypted": "false"}, []string{"local 192.0.2.1", "mtu 1450"}},
 	} {

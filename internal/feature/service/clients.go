@@ -87,9 +87,7 @@ func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 	var sb *cnm.Sandbox
 	var departed sys.Departed // the former backends, which f.client moves here from the sandbox's state
 	err := f.Core.Keep(ctx, core.Scope{Kind: kindClient, ID: sandboxID}, func(v *cnm.View) (core.Kept, error) {
-		if sb = v.Sandbox(sandboxID); sb != nil && yieldsNamespace(v, sb) {
-			return core.Kept{}, nil
-		}
+		sb = v.Sandbox(sandboxID)
 
 		var endpoints []*cnm.Endpoint
 		if sb != nil && sb.NamespacePath() != "" {
@@ -118,19 +116,6 @@ func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 		c.departed.Add(departed)
 	}
 	return cnm.Wrap(fmt.Sprintf("container %q", sb.ContainerID), err)
-}
-
-// yieldsNamespace reports whether a sandbox must not write VIP rules, because it shares its namespace with another
-// sandbox. Earlier releases gave a Docker container a sandbox for each network, and these would overwrite each other's
-// rules.
-func yieldsNamespace(v *cnm.View, sb *cnm.Sandbox) bool {
-	// Such a sandbox has been inspected (it has a Runtime.ID), but is never marked as configured.
-	if cnm.IsConfigured(sb) || sb.Runtime.ID == "" {
-		return false
-	}
-	return slices.ContainsFunc(v.Sandboxes(), func(other *cnm.Sandbox) bool {
-		return other.ID != sb.ID && other.NamespacePath() == sb.NamespacePath()
-	})
 }
 
 // client returns a sandbox's load-balancing state, or nil if the sandbox has no VIP rules to install or remove. It also

@@ -58,8 +58,8 @@ func (o Options) lead(f family, saved string) string {
 		case l.chain == own.chain && l.target != chainUser:
 			led = append(led, l.linkAfter("-i"))
 		case chainID{l.table, l.chain} != chainID{tableFilter, builtinForward}:
-		case l.comment == o.leadComment(): // releases up to 0.5.0 have each bridge's jumps here
-			old, displaced = append(old, l), displaced || overtaken || l.target != own.chain
+		case l.comment == o.leadComment():
+			old, displaced = append(old, l), displaced || overtaken
 		case l.target == o.prefix()+chainForward:
 			found = true
 		case dockerChain(l.target):

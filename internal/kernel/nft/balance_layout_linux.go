@@ -19,7 +19,7 @@ const (
 
 // Names of the maps of a [Balance] table. Each takes the suffix of an IP family as its format argument.
 const (
-	setSingle   = "slots%s-a"  // maps a VIP to its only backend; all releases read session affinity from this name
+	setSingle   = "slots%s-a"  // maps a VIP to its only backend
 	setCounts   = "counts%s"   // maps any other VIP to the chain for its number of backends
 	setBackends = "backends%s" // maps such a VIP and an index to a backend
 )

@@ -106,7 +106,7 @@ func (b Balance) sync(s socket) (had map[netip.Addr][]netip.Addr, err error) {
 	}
 	had = make(map[netip.Addr][]netip.Addr)
 	for _, f := range families() {
-		for _, set := range []string{setSingle, setBackends, "slots%s-b", "slots%s-c", "slots%s-d"} { // releases up to 0.4.0 have the last three
+		for _, set := range []string{setSingle, setBackends} {
 			name := f.named(set)
 			if known[name], err = s.readElements(&nftables.Set{Table: l.table, Name: name}); err != nil {
 				return nil, err

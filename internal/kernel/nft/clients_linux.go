@@ -17,9 +17,6 @@ const (
 	//
 	// It must not be an interval set. Rules and hash elements take effect when the kernel starts to commit a
 	// transaction, but intervals only when it has finished. Any client could connect in between.
-	//
-	// The name must differ from "filtered", which older releases use. Otherwise, after a downgrade, an older release
-	// could add elements that no rule enforces (see setIsolate).
 	setFilteredPorts  = "limitedports"
 	setFilteredBlocks = "limitedblocks" // like setFilteredPorts, for aligned blocks of portBlock ports
 	setClients        = "clients"       // a protocol, a container address, a range of host ports and the allowed sources

@@ -155,8 +155,7 @@ func (f *Filter) readOnNewSocket(sets ...string) (out []netstate.Grant, err erro
 }
 
 // readGrants reads the named sets of DNS-allowed addresses, and merges their elements into one netstate.Grant per link
-// and address. It also reads the format of an older release (0.3.0). That format has only the port sets,
-// with a timeout on each element.
+// and address.
 func (f *Filter) readGrants(reader socket, sets ...string) (out []netstate.Grant, _ error) {
 	table := f.sets[setConfined].Table
 	if there, err := reader.hasTable(table); !there {

@@ -23,10 +23,7 @@ const (
 	setAdmit      = "admit"      // a host allowed to send through a tunnel, and the VNI
 	setEncrypting = "encrypting" // WireGuard links
 	setRelay      = "relay"      // bridge ports that frames may both enter and leave by; the key is the port's name twice
-	// setIsolate holds the bridge ports that may reach each other only through the host. The set was renamed from
-	// "isolate" to make downgrades safe. The rule that enforces the isolation may be missing, and an older release does
-	// not expect that. When running without a daemon, that release would add ports to the set and assume that they are
-	// isolated.
+	// setIsolate holds the bridge ports that may reach each other only through the host.
 	setIsolate = "isolated"
 )
 

@@ -98,11 +98,5 @@ func Socket(family, kind, _ int) (int, error) {
 // announceSockets puts the path of the keeper process's Unix socket in the environment (socketsVariable). The daemon,
 // which starts next, reads the path from there.
 func announceSockets(folder string) error {
-	path := filepath.Join(folder, socketsFile)
-	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
-		fmt.Fprintln(os.Stderr, "warning: an older release created the rootless namespaces, so containers reach this machine's loopback "+
-			"and some published ports do not listen; stop all containers and the daemon for 15 seconds to replace them")
-		return nil
-	}
-	return os.Setenv(socketsVariable, path)
+	return os.Setenv(socketsVariable, filepath.Join(folder, socketsFile))
 }

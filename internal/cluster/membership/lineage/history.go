@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// HistoryKey is the etcd key of the History. It lies outside the records' prefix for two reasons: workers cannot write it there, and
-// older releases, which do not update the history, leave it out of their backups.
+// HistoryKey is the etcd key of the History. It lies outside the records' prefix, so that workers cannot write it.
 const HistoryKey = "libnetwork.history"
 
 // maxRuns is how many runs a History keeps. If two histories are more runs apart, there is no telling which descends from which.

@@ -28,8 +28,8 @@ type copyID struct {
 }
 
 // setAside is [membership.Directory.SetAside], with a line in the log.
-func (m *Manager) setAside(ordered bool) (membership.Data, error) {
-	kept, err := m.dir.SetAside(ordered)
+func (m *Manager) setAside() (membership.Data, error) {
+	kept, err := m.dir.SetAside()
 	if kept != "" {
 		m.Log.Warn("this host's etcd data is set aside", "copy", string(kept))
 	}

@@ -24,19 +24,14 @@ const (
 	catchUpTime = 2 * time.Second
 )
 
-// standbyRequest asks a host to update its standby backup. A host handles the first field, in alphabetical order, that it knows.
-// Releases before 0.9.0 know only Wait, and answer once they have applied the cluster's current data.
+// standbyRequest asks a host to update its standby backup.
 type standbyRequest struct {
 	Standby struct{} `json:"standby"`
-	Wait    struct {
-		Milliseconds int64 `json:"milliseconds"`
-	} `json:"wait"`
 }
 
-// standbyReply answers a standbyRequest. At most one field is set.
+// standbyReply answers a standbyRequest. Standby is nil in the answer of a daemon that is still starting.
 type standbyReply struct {
 	Standby *outcome `json:"standby,omitempty"`
-	Wait    *outcome `json:"wait,omitempty"`
 }
 
 type outcome struct {
@@ -98,9 +93,7 @@ func askForStandby(ctx context.Context, table *store.Table, hosts []cluster.Host
 
 	ctx, cancel := context.WithTimeout(ctx, saveTime+replyTime)
 	defer cancel()
-	var request standbyRequest
-	request.Wait.Milliseconds = saveTime.Milliseconds()
-	answers, err := table.Requests.AskAll(ctx, ids, request)
+	answers, err := table.Requests.AskAll(ctx, ids, standbyRequest{})
 
 	for _, h := range hosts {
 		candidate := &heir{Host: h, readiness: readinessOf(answers[h.ID])}
@@ -122,7 +115,7 @@ func readinessOf(answer json.RawMessage) readiness {
 		return silent
 	case reply.Standby != nil && reply.Standby.Done:
 		return current
-	case reply.Standby != nil, reply.Wait != nil && !reply.Wait.Done:
+	case reply.Standby != nil:
 		return behind
 	}
 	return unconfirmed

@@ -10,8 +10,6 @@ func TestReadinessOfAnAnswer(t *testing.T) {
 		``:                             silent,
 		`{"standby": {"done": true}}`:  current,
 		`{"standby": {"done": false}}`: behind,
-		`{"wait": {"done": false}}`:    behind,
-		`{"wait": {"done": true}}`:     unconfirmed,
 		`{}`:                           unconfirmed,
 	} {
 		if got := readinessOf(json.RawMessage(answer)); got != want {

@@ -132,6 +132,14 @@ func (m *Manager) joinFirst(ctx context.Context, options membership.JoinOptions)
 	if err := m.startJoined(); err != nil {
 		return nil, cnm.Wrap(op, errors.Join(err, m.dir.Remove()))
 	}
+
+	if err := m.checkReleases(ctx, in); err != nil {
+		if warning := m.deleteRecords(ctx, &in.Host); warning != "" {
+			err = fmt.Errorf("%w; %s", err, warning)
+		}
+		m.Stop()
+		return nil, cnm.Wrap(op, errors.Join(err, m.dir.Remove()))
+	}
 	return in, cnm.Wrap(op, m.Daemon.Reopen(ctx, nil))
 }
 

@@ -84,8 +84,7 @@ func (m *Manager) leave(ctx context.Context, force bool, check func() error) (ou
 
 		// Stop etcd, and move its data and the standby backup out of the membership directory. On failure, restart it.
 		m.Stop()
-		const ordered = true // false only if the data gives way to a member of release 0.5.0 or older
-		if _, err := m.setAside(ordered); err != nil {
+		if _, err := m.setAside(); err != nil {
 			return errors.Join(err, m.resume())
 		}
 		if _, err := m.dir.SetStandbyAside(); err != nil {

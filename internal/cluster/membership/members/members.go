@@ -40,8 +40,7 @@ type Client struct {
 	// Store is the etcd cluster ID that the last call of List received. The ID changes when the etcd cluster is
 	// recreated.
 	Store uint64
-	// Generation is the cluster's generation in the last answer to List. It is nil if the member runs release 0.5.0 or
-	// older.
+	// Generation is the cluster's generation in the last answer to List. It is nil if that answer lacked it.
 	Generation *lineage.Generation
 	// Demoted is true if the last call of List has found a learner where it expected a voter.
 	Demoted bool
@@ -149,7 +148,7 @@ func (c *Client) List(ctx context.Context) ([]Member, error) {
 
 // Learn updates a host's Known with the members and the generation from the last call of List.
 func (c *Client) Learn(known lineage.Known, listed []Member) lineage.Known {
-	if c.Generation == nil { // an older release recovers and restores without raising the generation
+	if c.Generation == nil { // the list cannot be placed in the cluster's history
 		return lineage.Known{}
 	}
 	stages := make(map[uint64]lineage.Stage)

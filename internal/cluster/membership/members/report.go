@@ -25,9 +25,6 @@ const (
 	ReportTime = time.Second
 )
 
-// ErrOlder says that a member runs release 0.5.0 or older, and gives no report. Do not modify it.
-var ErrOlder = errors.New("it runs a release older than 0.6.0")
-
 // Ask returns the report of the etcd member on a host.
 func Ask(ctx context.Context, at netip.Addr, access membership.Access, question lineage.Question) (*lineage.Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*ReportTime)
@@ -45,7 +42,7 @@ func Ask(ctx context.Context, at netip.Addr, access membership.Access, question 
 		return nil, err
 	}
 	if !WantsReport(conn) {
-		return nil, ErrOlder
+		return nil, errors.New("the etcd member gives no report")
 	}
 	report := new(lineage.Report)
 	if err := json.NewEncoder(conn).Encode(question); err != nil {

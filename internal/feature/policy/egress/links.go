@@ -97,24 +97,15 @@ func (f *Feature) describeForeignInterfaces(ctx context.Context, v *cnm.View, sb
 		return nil // the container has exited or not started
 	}
 
-	// Map each of our bridge ports to whether egress policies apply to it. Several sandboxes may share the namespace,
-	// because earlier releases gave a Docker container one sandbox per local network.
+	ports, _, _ := f.ports(v, sb) // on error, the interface is reported as foreign
 	filtered := make(map[string]bool)
-	for _, other := range v.Sandboxes() {
-		if other.NamespacePath() == path {
-			ports, _, _ := f.ports(v, other) // on error, the interface is reported as foreign
-			for _, p := range ports {
-				filtered[p.link] = cnm.EgressOf(v, other).Selected()
-			}
-		}
+	for _, p := range ports {
+		filtered[p.link] = true
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(exits)) {
-		switch isFiltered, ours := filtered[exits[name]]; {
-		case !ours:
+		if !filtered[exits[name]] {
 			out = append(out, fmt.Sprintf("its interface %q belongs to another program's network and cannot be filtered; disconnect it from that network", name))
-		case !isFiltered:
-			out = append(out, fmt.Sprintf("its interface %q was connected by an earlier release and is not filtered; restart the container", name))
 		}
 	}
 	return out
