@@ -106,6 +106,12 @@ func (d *NetworkDB) Close() {
 // Join joins the cluster of the nodes at these addresses.
 func (d *NetworkDB) Join(members []string) error { return d.node.Join(d.ctx, members) }
 
+// ClusterPeers returns the nodes of the cluster.
+func (d *NetworkDB) ClusterPeers() []PeerInfo { return d.node.ClusterPeers() }
+
+// Peers returns the nodes that have joined a network.
+func (d *NetworkDB) Peers(network string) []PeerInfo { return d.node.Peers(network) }
+
 // JoinNetwork starts replicating a network's entries.
 func (d *NetworkDB) JoinNetwork(network string) error { return d.node.JoinNetwork(d.ctx, network) }
 

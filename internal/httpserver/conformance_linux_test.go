@@ -350,7 +350,7 @@ func policyStory() []step {
 		{"POST", "/policies", `{"name":"x","network":"closed","egress":{}}`, 400, `POST /egress-policies`, ""},
 		{"GET", "/egress-policies?network=closed", "", 200, `^\[\{"name":"out",[^{]*"egress":\{"for":\{"app":"ci"\},"allow":\["\*.example.org:443/tcp"\],"audit":true\}[^{]*$`, ""},
 		{"GET", "/policies?network=closed", "", 200, `^\[\{"name":"db",[^{]*\{"app":"db"\}[^{]*$`, ""},
-		{"GET", "/apply", "", 501, `policy "out.closed": is an egress policy; upgrade the client`, ""},
+		{"GET", "/apply", "", 200, `"out":\{"egress":\{"for":`, ""},
 		{"GET", "/apply?egress=true", "", 200, `"out":\{"egress":\{"for":`, ""},
 		{"DELETE", "/policies/out", "", 200, `^$`, ""},
 		{"GET", "/policies/db.closed", "", 200, `^\{"name":"db"`, ""},

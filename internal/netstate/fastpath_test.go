@@ -71,14 +71,3 @@ func TestFastPathOrder(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
-
-// Release 0.5.0 did not put a bridge's gateway on the fast path. When an upgrade adds it, the bridge's ports must stay on
-// the fast path.
-func TestFastPathGainsGateway(t *testing.T) {
-	bridge := func(mac netstate.MAC) []netstate.Part {
-		return []netstate.Part{{Owner: "o", FastPaths: []netstate.FastPath{{Link: "b", MAC: mac, Addresses: []netip.Addr{netip.IPv4Unspecified()}}}}}
-	}
-	if got := netstate.Diff(bridge(netstate.MAC{}), bridge(netstate.MAC{2})); len(got) != 1 || got[0].Verb != netstate.Update {
-		t.Errorf("got %s, want one update", got)
-	}
-}

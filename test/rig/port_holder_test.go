@@ -1,16 +1,13 @@
 package rig_test
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/docker/libnetwork/engine"
-	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/test/rig"
@@ -261,36 +258,6 @@ func TestKeptPortIsReleasedOnRequest(t *testing.T) {
 			}
 		})
 	}
-}
-
-// An earlier release reads only the field ingressPorts, and gives a port to the first service by name.
-func TestEarlierReleaseSeesOnlyTheHolder(t *testing.T) {
-	runPorts(t, func(l portLab, h1, h2 *rig.Host) {
-		wantSeen := func(want string) {
-			l.T.Helper()
-			l.Advance(time.Second)
-			var seen []string
-			for _, entry := range l.Store.List(record.Endpoints) {
-				var old struct {
-					Name         string
-					IngressPorts []cnm.PortBinding
-				}
-				must(l.Cluster, json.Unmarshal(entry.Value, &old))
-				for _, b := range old.IngressPorts {
-					seen = append(seen, fmt.Sprint(old.Name, ":", b.HostPort))
-				}
-			}
-			slices.Sort(seen)
-			if strings.Join(seen, " ") != want {
-				l.T.Errorf("it sees %q, want %q", seen, want)
-			}
-		}
-		l.create(h1, l.shop, "prod", 8080)
-		l.create(h2, l.shop, "dev", 8080, 9090)
-		wantSeen("dev:9090 prod:8080")
-		l.remove(h1, "prod")
-		wantSeen("dev:8080 dev:9090")
-	})
 }
 
 func TestTakenFloatingPortIsRefused(t *testing.T) {

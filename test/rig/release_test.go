@@ -15,7 +15,7 @@ func TestHostsShowTheirRelease(t *testing.T) {
 	rig.Run(t, 2, func(c *rig.Cluster) {
 		one := c.Hosts()[0]
 		for fields, want := range map[string]string{
-			`"reads":5`: "0.4.0", `"reads":6`: "0.5.0", `"reads":7,"release":"0.6.12"`: "0.6.12", `"reads":7,"release":"0.6.0\n\u001b[2J"`: "",
+			`"reads":6`: "", `"reads":7,"release":"0.6.12"`: "0.6.12", `"reads":7,"release":"0.6.0\n\u001b[2J"`: "",
 		} {
 			must(c, one.Shared.Store().Update(c.T.Context(), func(tx cnm.Tx) error {
 				return tx.Put("global/host/other", []byte(`{"schema":3,"id":"other","name":"other",`+fields+`}`))

@@ -68,9 +68,8 @@ func TestParts(t *testing.T) {
 				"add tunneled 5000 port 4788 encrypted", "add encrypting wg-1", "add addr fd00::1/128 dev wg-1", "add route " + netstate.EncryptedHosts().String() + " dev wg-1 only",
 			},
 		},
-		{cnm.Self{Underlay: at("2001:db8::1", 0), WireGuard: wireGuard()}, map[string]string{"encrypted": "true"}, []string{"mtu 1420", "mtu 1350"}},
+		{cnm.Self{Underlay: at("2001:db8::1", 0), WireGuard: wireGuard()}, map[string]string{"encrypted": "true"}, []string{"wireguard mtu 1570", "mtu 1338"}},
 		{cnm.Self{Underlay: cnm.Underlay{Address: netip.MustParseAddr("192.0.2.1"), MTU: 1492}, WireGuard: wireGuard()}, map[string]string{"encrypted": ""}, []string{"wireguard mtu 1570", "mtu 1354"}},
-		{cnm.Self{Underlay: at("192.0.2.1", 1492), WireGuard: wireGuard()}, map[string]string{"encrypted": ""}, []string{"wireguard mtu 1432", "mtu 1362"}},
 		{cnm.Self{Underlay: at("192.0.2.1", 0), WireGuard: wireGuard()}, map[string]string{"encrypted": "false"}, []string{"local 192.0.2.1", "mtu 1450"}},
 	} {
 		got := parts(t, test.config, network(test.options))

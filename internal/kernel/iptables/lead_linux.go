@@ -59,7 +59,7 @@ func (o Options) lead(f family, saved string) string {
 			led = append(led, l.linkAfter("-i"))
 		case chainID{l.table, l.chain} != chainID{tableFilter, builtinForward}:
 		case l.comment == o.leadComment():
-			old, displaced = append(old, l), displaced || overtaken
+			old, displaced = append(old, l), displaced || overtaken || l.target != own.chain
 		case l.target == o.prefix()+chainForward:
 			found = true
 		case dockerChain(l.target):

@@ -46,8 +46,8 @@ func TestDockerStartsLast(t *testing.T) {
 		}
 		want := keepLead()
 		jump := leading.FindStringSubmatch(want)
-		earlier := strings.NewReplacer("-A FORWARD", "-R FORWARD 1 -i br-3", ".LEAD", ".IN").Replace(jump[0]) // as release 0.5.0 has it
-		for _, change := range []string{"-D FORWARD 1", "-F " + jump[1] + "LEAD", earlier} {
+		misdirected := strings.NewReplacer("-A FORWARD", "-R FORWARD 1 -i br-3", ".LEAD", ".IN").Replace(jump[0])
+		for _, change := range []string{"-D FORWARD 1", "-F " + jump[1] + "LEAD", misdirected} {
 			s.restore("iptables", "*filter\n"+change+"\nCOMMIT\n")
 			if got := keepLead(); got != want {
 				t.Errorf("after iptables %s:\n%s", change, got)

@@ -113,15 +113,11 @@ func TestBalanceIsReplaced(t *testing.T) {
 		}
 		return same
 	}
-	const earlier = `delete table inet vips; table inet vips {
-		map slots4-a { type ipv4_addr : ipv4_addr; elements = { 10.0.0.202 : 10.0.0.4 }; }
-		map slots4-b { type ipv4_addr . mark : ipv4_addr; elements = { 10.0.0.200 . 0 : 10.0.0.1, 10.0.0.201 . 0 : 10.0.0.1 }; }
-		chain services { type nat hook output priority -100; dnat ip to ip daddr map @slots4-a; }; }`
 	for _, c := range []struct {
 		change string
 		fresh  int
 	}{
-		{"add table inet vips", 3}, {earlier, 0}, {"flush chain inet vips among-3", 0}, {"flush map inet vips counts4", 0}, {"flush chain inet vips forwarded", 0},
+		{"add table inet vips", 3}, {"flush chain inet vips among-3", 0}, {"flush map inet vips counts4", 0}, {"flush chain inet vips forwarded", 0},
 		{"delete element inet vips counts4 { 10.0.0.201 }; add element inet vips counts4 { 10.0.0.201 : goto among-2 }", 0},
 		{"delete element inet vips backends4 { 10.0.0.201 . 1 }", 0}, {"add element inet vips backends4 { 10.0.0.200 . 4000000000 : 10.0.0.9 }", 0},
 		{"add element inet vips slots4-a { 10.0.0.200 : 10.0.0.9 }", 0}, {"flush map inet vips slots4-a", 1}, {"flush table inet vips", 3},
