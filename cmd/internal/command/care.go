@@ -141,11 +141,7 @@ func (a *app) examine(ctx context.Context, c *client.Client, fix, rollback bool)
 	case rollback && fix:
 		return nil, invalid("flag", "--fix", "cannot be combined with --rollback")
 	case rollback:
-		findings, err := c.CheckRollback(ctx)
-		if err != nil {
-			return nil, err
-		}
-		return a.addOwnComposeWarnings(c, findings, rollback), nil
+		return c.CheckRollback(ctx)
 	}
 
 	findings, err := c.Doctor(ctx)
@@ -160,7 +156,7 @@ func (a *app) examine(ctx context.Context, c *client.Client, fix, rollback bool)
 			return nil, err
 		}
 	}
-	return a.addVersionWarning(ctx, c, a.addOwnComposeWarnings(c, findings, rollback))
+	return a.addVersionWarning(ctx, c, a.addOwnComposeWarnings(c, findings))
 }
 
 // addVersionWarning adds a warning after the other problems if the daemon's version differs from this program's.

@@ -85,17 +85,10 @@ func (a *app) tryLogins(ctx context.Context) []string {
 }
 
 // addOwnComposeWarnings adds the findings about this user's own Compose plugin, which the daemon does not see.
-func (a *app) addOwnComposeWarnings(c *client.Client, findings []httpapi.Finding, rollback bool) []httpapi.Finding {
+func (a *app) addOwnComposeWarnings(c *client.Client, findings []httpapi.Finding) []httpapi.Finding {
 	if !c.Local() {
 		return findings
 	}
 
-	caller := setup.FindCaller(a.Getenv)
-	if !rollback {
-		return setup.InsertWarnings(findings, setup.CheckOwnCompose("/", caller)...)
-	}
-	if scripts := caller.ListComposeScripts("/"); len(scripts) > 0 {
-		return setup.InsertWarnings(findings, setup.WarnOfRollback(scripts, caller.SetupCommand()+" --undo"))
-	}
-	return findings
+	return setup.InsertWarnings(findings, setup.CheckOwnCompose("/", setup.FindCaller(a.Getenv))...)
 }

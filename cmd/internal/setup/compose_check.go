@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/docker/libnetwork/httpapi"
 )
@@ -29,20 +28,15 @@ func keepComposeScripts(paths []string) []string {
 	return slices.DeleteFunc(paths, func(path string) bool { return !IsComposeScript(path) })
 }
 
-// ListSystemComposeScripts returns the scripts that root's setup has installed below a root directory.
-func ListSystemComposeScripts(root string) []string {
+// listSystemComposeScripts returns the scripts that root's setup has installed below a root directory.
+func listSystemComposeScripts(root string) []string {
 	return keepComposeScripts(systemScriptPaths(root))
-}
-
-// ListComposeScripts returns the scripts in the caller's own plugin directories.
-func (c Caller) ListComposeScripts(root string) []string {
-	return keepComposeScripts(c.listPlugins(root))
 }
 
 // CheckSystemCompose warns of each script for all users that has been overwritten or deleted, as by Docker's
 // instructions for upgrading Compose. The other script, or the renamed Compose, shows that the setup has run.
 func CheckSystemCompose(root string) []httpapi.Finding {
-	isSetUp := len(ListSystemComposeScripts(root)) > 0
+	isSetUp := len(listSystemComposeScripts(root)) > 0
 
 	var findings []httpapi.Finding
 	for _, path := range systemScriptPaths(root) {
@@ -57,7 +51,7 @@ func CheckSystemCompose(root string) []httpapi.Finding {
 // not see.
 func CheckOwnCompose(root string, caller Caller) []httpapi.Finding {
 	system := systemScriptPaths(root)[0]
-	isSetUp := len(ListSystemComposeScripts(root)) > 0
+	isSetUp := len(listSystemComposeScripts(root)) > 0
 	own := caller.listPlugins(root)
 
 	switch {
@@ -96,15 +90,6 @@ func warnOfOverwritten(path, command string) httpapi.Finding {
 
 func composeWarning(fix, format string, args ...any) httpapi.Finding {
 	return httpapi.Finding{Check: composeCheck, Level: httpapi.LevelWarning, Message: fmt.Sprintf(format, args...), Fix: fix}
-}
-
-// WarnOfRollback returns the finding of "dnet doctor --rollback" for scripts that are still installed.
-func WarnOfRollback(scripts []string, fix string) httpapi.Finding {
-	return httpapi.Finding{
-		Check: "rollback", Level: httpapi.LevelWarning, Fix: fix,
-		Message: fmt.Sprintf(`the scripts of "dnet setup compose" are installed, at %s; 0.9.0 passes more commands on to Docker unchecked, `+
-			"and with an earlier release all of them fail", strings.Join(scripts, " and ")),
-	}
 }
 
 // InsertWarnings adds warnings to the findings of "dnet doctor", after the other problems. A check of the same name no

@@ -187,9 +187,6 @@ func TestChecksOfComposeScripts(t *testing.T) {
 	p.placeComposeScript(Options{}, own, "/dnet-compose", nil)
 	mustDo(t, p.Apply())
 	want("after the user's setup", "", "")
-	if all, her := ListSystemComposeScripts(root), caller.ListComposeScripts(root); len(all) != 2 || !slices.Equal(her, []string{own}) {
-		t.Errorf("a rollback would find the scripts %q and %q", all, her)
-	}
 
 	setUp(true)
 	want("with only the user's setup", "", "")
