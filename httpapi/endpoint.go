@@ -31,6 +31,10 @@ type Endpoint struct {
 	Container string `json:"container_id,omitempty"`
 	// ContainerName is the container's name in Docker, podman or containerd.
 	ContainerName string `json:"container_name,omitempty"`
+	// ComposeProject is the container's Compose project, if it has one.
+	ComposeProject string `json:"compose_project,omitempty"`
+	// ComposeService is the container's service in that project.
+	ComposeService string `json:"compose_service,omitempty"`
 	// Policies are the names of the network's policies that select the container.
 	Policies []string `json:"policies,omitempty"`
 	// Interface is the name of the interface in the sandbox.

@@ -90,6 +90,11 @@ func hostLinks(parts []netstate.Part) []string {
 	return out
 }
 
+// composeServiceOf returns the Compose project and service that a container's labels name.
+func composeServiceOf(labels map[string]string) (project, service string) {
+	return printable(labels["com.docker.compose.project"]), printable(labels["com.docker.compose.service"])
+}
+
 func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 	v := s.engine.View()
 	out := httpapi.Endpoint{
@@ -102,8 +107,10 @@ func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 	out.HostLinks, out.MTU = hostLinks(parts), mtuInside(parts)
 	if sb := v.Sandbox(e.SandboxID); sb != nil {
 		out.Container, out.ContainerName = sb.ContainerID, cnm.RuntimeName(sb, []*engine.Endpoint{e})
+		labels := cnm.LabelsOf(e, sb)
+		out.ComposeProject, out.ComposeService = composeServiceOf(labels)
 		if n := v.Network(e.NetworkID); n != nil && len(n.Policies) > 0 {
-			out.Policies = selecting(n, cnm.LabelsOf(e, sb))
+			out.Policies = selecting(n, labels)
 		}
 	}
 	if n := v.Network(e.NetworkID); n != nil {

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/projecttest"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/surveytest"
@@ -62,8 +61,8 @@ func TestNamesakeOnASharedNetwork(t *testing.T) {
 		name, service, _ := strings.Cut(owner, "/")
 
 		s := surveytest.NewSite()
-		s.Cluster.Networks = []httpapi.Network{{ID: "n", Name: "shop_default", Type: "overlay"}}
-		s.Cluster.Endpoints = []httpapi.Endpoint{{NetworkID: "n", HostID: "a", Labels: map[string]string{project.LabelProject: name, project.LabelComposeService: service}}}
+		s.Cluster.Networks = []httpapi.Network{{ID: "shop_default", Name: "shop_default", Type: "overlay"}}
+		s.AddEndpoint("b", "shop_default", name, service)
 
 		wantVerdict(t, owner, surveytest.Place(t, projecttest.Load(t, joiningProject), "a web;b"), s, want)
 	}
