@@ -13,11 +13,11 @@ const (
 )
 
 // Blobs stores the private state of projects on a host. Root and all logins with sudo see the same state; any other
-// login has its own. An agent of 0.7.0 returns ErrOldAgent.
+// login has its own.
 type Blobs interface {
 	// ReadBlob returns what WriteBlob has stored under a name, or nothing.
 	ReadBlob(ctx context.Context, project, name string) ([]byte, error)
-	// ReadBlobs returns what each project has under a name. It is new in 0.9.0.
+	// ReadBlobs returns what each project has under a name.
 	ReadBlobs(ctx context.Context, name string) ([][]byte, error)
 	// WriteBlob replaces a blob atomically. Empty data deletes it.
 	WriteBlob(ctx context.Context, project, name string, data []byte) error

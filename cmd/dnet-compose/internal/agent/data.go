@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
 )
 
-// DataMover runs the functions of package datamove on a host, as root. An agent of 0.7.0 returns ErrOldAgent.
+// DataMover runs the functions of package datamove on a host, as root.
 type DataMover interface {
 	// DescribeData fails if the host cannot take part in a copy.
 	DescribeData(context.Context, datamove.Query) (datamove.Info, error)
@@ -16,9 +16,8 @@ type DataMover interface {
 	ImportData(ctx context.Context, target datamove.Target, archive io.Reader) error
 	CommitData(ctx context.Context, path string) error
 	DiscardData(ctx context.Context, path string) error
-	// SetDataAside is new in 0.9.0.
 	SetDataAside(context.Context, datamove.Aside) error
-	// InspectStorage and MarkData are new in 0.10.0. They need no root.
+	// InspectStorage and MarkData need no root.
 	InspectStorage(context.Context, StorageQuery) (Storage, error)
 	MarkData(context.Context, datamove.Marking) error
 }

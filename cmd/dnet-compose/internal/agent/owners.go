@@ -6,7 +6,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 )
 
-// Owners reads and notes to which project a directory belongs. An agent of 0.9.0 returns ErrOldAgent.
+// Owners reads and notes to which project a directory belongs.
 type Owners interface {
 	// ReadOwnership and ClaimDirectory call the functions with these names in package mounted.
 	ReadOwnership(ctx context.Context, directory string) (mounted.Ownership, error)

@@ -7,7 +7,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 )
 
-// Pins has the methods of mounted.Store that keep files for rollbacks. An agent of 0.7.0 returns ErrOldAgent.
+// Pins has the methods of mounted.Store that keep files for rollbacks.
 type Pins interface {
 	UpdatePins(context.Context, mounted.PinUpdate) error
 	FindPins(context.Context, mounted.PinSet) (map[string]mounted.PinnedCopy, error)

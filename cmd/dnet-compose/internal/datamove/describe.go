@@ -42,8 +42,7 @@ type Info struct {
 	Listing string
 	// Stamp is a checksum that changes when any file is written.
 	Stamp string
-	// Modified is the time of the last change to any file. It is zero if the path is missing, and in the answer of an
-	// agent of 0.8.0.
+	// Modified is the time of the last change to any file. It is zero if the path is missing.
 	Modified time.Time
 
 	// Parents has the existing directories above the path.

@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 )
 
-// This file stands in for the record where that says nothing, as for a project that plain Compose, release 0.8.0 or a login
-// with a record of its own has deployed.
+// This file stands in for the record where that says nothing, as for a project that plain Compose or a login with a record of
+// its own has deployed. The stored records of 0.8.0 say nothing about data either.
 
 // guessCopies returns unconfirmed entries for the data that a service probably has on a host, and for which the record has
 // no entry. They are never stored.

@@ -110,7 +110,7 @@ func (p *Planner) checkDroppedCopy(left hostData, s types.ServiceConfig) {
 	case areReplicas:
 		p.Refuse("service %q would leave its data on %s: %s; keep it on that host, or to leave the data there, run: %s",
 			s.Name, h.Name, describeData(h, left.locations), p.UpCommand("--leave-data", s.Name))
-	case !isRecorded && old.Created < current.Created: // an older release has moved the service while h was unreachable
+	case !isRecorded && old.Created < current.Created: // a command without the record has moved the service while h was unreachable
 		p.warnOfOldCopy(h, s.Name, left.locations)
 	default:
 		p.refuseToGuess(s, []hostData{left})

@@ -156,7 +156,7 @@ func TestHostsLeftBehind(t *testing.T) {
 
 	p, s := scene{"", "a;b db", "b live db data"}.build(t)
 	s.Record.SetStamp(versions.StampKey("b", ""), 2)
-	s.Record.CompareStamp("b", "", 1, nil)
+	s.Record.MarkReverted(versions.HostStamp{HostID: "b", Stamp: 1}, nil)
 	projecttest.Prints(t, "a return to a snapshot", New(p, s.Survey, requestFor("leave")).ListHostsLeftBehind("db"), "[]")
 }
 

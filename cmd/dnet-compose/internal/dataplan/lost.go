@@ -232,7 +232,7 @@ func (p *Planner) checkStaleCopy(h *survey.Facts, service string, stale versions
 
 // hasGivenUp reports whether the record has a superseded copy, but no longer the one that has superseded it.
 func (p *Planner) hasGivenUp(stale versions.Copy) bool {
-	if p.Record == nil || p.Record.Data.Find(stale.Service, stale.Location, stale.HostID) == nil || stale.State != versions.Superseded {
+	if p.Record == nil || p.Record.Data.FindSame(stale) == nil || stale.State != versions.Superseded {
 		return false
 	}
 

@@ -27,12 +27,12 @@ func (p *Planner) ListHostsLeftBehind(service string) []string {
 	leavesData := slices.Contains(p.LeaveData, service)
 	for _, entry := range p.copies {
 		isLeft := entry.State != versions.Live || leavesData || move != nil
-		if entry.Service == service && isLeft && !entry.IsReverted() { // no host has the ID of a reverted copy
+		if entry.Service == service && isLeft && !entry.IsReverted() {
 			ids = append(ids, entry.HostID)
 		}
 	}
 
-	// The record knows nothing of a project that an earlier release has deployed.
+	// The record knows nothing of a project that plain Compose has deployed.
 	for _, h := range p.Hosts {
 		if leavesData && len(findMountedData(p.project, h, p.project.Services[service])) > 0 {
 			ids = append(ids, h.ID)

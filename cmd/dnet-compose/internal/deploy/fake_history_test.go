@@ -124,7 +124,7 @@ func (a *fakeAgent) SetDataAside(ctx context.Context, aside datamove.Aside) erro
 	})
 }
 
-// forgetRecord deletes all parts of the project's record and the marks, which leaves the hosts as an older release would.
+// forgetRecord deletes all parts of the project's record and the marks, which leaves the hosts as plain Compose would.
 func (s *fakeSite) forgetRecord() {
 	for _, h := range s.hosts {
 		s.must(s.newAgent(h).store.WriteBlob(story.Name, versions.PartBlob, nil))

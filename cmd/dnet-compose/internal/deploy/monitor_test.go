@@ -74,16 +74,3 @@ func TestInvalidMonitor(t *testing.T) {
 		s.did("")
 	})
 }
-
-// Release 0.9.0 parses the recorded lines of compose.hosts, and refuses an unknown option there.
-func TestRecordKeepsTheMonitorApart(t *testing.T) {
-	withSite(t, func(s *fakeSite) {
-		s.place(checkedWeb, replicas+";service web: monitor=1s start-first")
-		s.releaseImages("1")
-
-		part := s.readPart("host1")
-		if !strings.Contains(part, `service web: start-first"`) || !strings.Contains(part, `"added_lines":"\nservice web: monitor=1s"`) {
-			t.Errorf("the record is %s", part)
-		}
-	})
-}

@@ -3,8 +3,6 @@ package deploy
 import (
 	"strings"
 	"testing"
-
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 )
 
 const withUploads = `
@@ -44,9 +42,6 @@ func TestPlainDataStartsFirstAndGoesBack(t *testing.T) {
 
 		if s.containerOf("web").Version != "two" || s.Observe("host1").Volumes["app_uploads"] != "photos" {
 			s.t.Errorf("after the rollback, the host has %+v", s.Observe("host1"))
-		}
-		if record, _ := versions.Parse([]byte(s.readPart("host1"))); strings.Contains(record.Outline.Hosts, "plain-data") {
-			s.t.Errorf("release 0.9.0 cannot read the lines %q", record.Outline.Hosts)
 		}
 
 		s.lines = strings.Replace(s.lines, "host1 web\nhost2", "host1\nhost2 web", 1)

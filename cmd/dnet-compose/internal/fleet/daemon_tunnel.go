@@ -43,7 +43,9 @@ func explainMissingAgent(login sshlogin.Target, code int, cause error) error {
 	case code == exitNotFound:
 		return fmt.Errorf("dnet is not installed there; to install it and create a cluster, run: %s cluster add --package PACKAGE",
 			shellcmd.New("dnet").Flag("--host", login.Address()))
+	case code == exitUsage:
+		return newNoAgentError(login.String(), cause)
 	}
 
-	return fmt.Errorf("%w; the host needs dnet 0.7.0 or later", cause)
+	return fmt.Errorf("start dnet's agent: %w", cause)
 }

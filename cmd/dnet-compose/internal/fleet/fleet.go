@@ -105,7 +105,7 @@ func (f *Fleet) newHost(name string) *Host {
 
 // Connect logs in to the hosts in compose.hosts that it has not tried yet, and adds each to f.hosts or to
 // f.unreachable. It skips the hosts of --without and, if onlyHost is not empty, all hosts but that one. Unless
-// needsDaemons is set, a host's dnet daemon may be down. Only a problem with f.daemon is returned as an error.
+// needsDaemons is set, a host's dnet daemon may be down. It fails only for a problem with f.Daemon, or a host that is too old.
 func (f *Fleet) Connect(ctx context.Context, onlyHost string, without []string, needsDaemons bool) error {
 	ctx, cancel := WithRequestTimeout(ctx)
 	defer cancel()
@@ -137,6 +137,9 @@ func (f *Fleet) Connect(ctx context.Context, onlyHost string, without []string, 
 	if ctx.Err() != nil { // ssh may have been killed at a prompt, with the echo off
 		restoreTerminal()
 	}
+	if err := joinTooOld(errs); err != nil {
+		return err
+	}
 	if f.FromCheckout {
 		return f.borrowDaemon(ctx, needsDaemons)
 	}
@@ -163,7 +166,7 @@ func (f *Fleet) identifySelf(ctx context.Context, needsDaemon bool) (err error) 
 			err, f.hostsFile, project.DirectoryLine("NAME"))
 	}
 
-	return nil
+	return checkRelease("this host", f.Self.Version)
 }
 
 // connectHost connects to one host, and reads the identity of its dnet daemon, which may be down unless needsDaemon is
@@ -191,7 +194,11 @@ func (f *Fleet) connectHost(ctx context.Context, h *Host, line project.Host, nee
 	}
 	f.UseLocalClientsIfLocal(h)
 
-	return checkIdentity(ctx, h, line)
+	if err := checkIdentity(ctx, h, line); err != nil {
+		return err
+	}
+
+	return checkRelease(h.Name, h.Version)
 }
 
 // checkIdentity refuses a host that a recorded line does not mean. A name, an address or a Docker context may lead

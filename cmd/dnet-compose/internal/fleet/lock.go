@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// lockInterval is the time between two attempts to take a lock. The agents of older releases cannot wait for one.
+// lockInterval is the time between two attempts to take a lock. An agent does not wait for one.
 const lockInterval = 200 * time.Millisecond
 
 // noProject, in the place of a project's name, makes an agent release its lock.

@@ -84,7 +84,7 @@ func WithHost(ctx context.Context, programs Programs, daemon *client.Client, lin
 
 	one.treatAsRemote(h)
 	if h.Link.Agent == nil {
-		return errors.New("dnet is not installed there, or is too old to keep a project's record")
+		return errors.New("dnet is not installed there")
 	}
 
 	h.keepsLogin = true

@@ -22,7 +22,7 @@ type Use struct {
 	Mount string `json:",omitempty"`
 }
 
-// hookPrefix begins the Mount of a hook's image. Earlier releases thus take that image for a mounted one.
+// hookPrefix begins the Mount of a hook's image.
 const hookPrefix = "pre_start "
 
 // HookUse returns the Use of the image of one of a service's pre_start hooks.

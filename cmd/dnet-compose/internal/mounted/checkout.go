@@ -42,7 +42,7 @@ func (c CheckoutID) isSameDirectory(other CheckoutID) bool {
 	return c.HostName == other.HostName && c.Directory == other.Directory
 }
 
-// Checkout names the embedded field of a Mark. gob matches fields by name, and the agents and clients of 0.9.0 use this one.
+// Checkout names the embedded field of a Mark. gob matches fields by name, and the agents and clients of 0.10.0 use this one.
 type Checkout = CheckoutID
 
 // Mark says that a checkout has had a version of a file. The host of the file stores it, so that it holds for every
@@ -88,10 +88,6 @@ func (r *Report) isMountSource(tree Tree, name string) bool {
 
 // withMark adds a mark, in place of the same checkout's earlier one for that version. Only the newest maxMarks stay.
 func withMark(marks []Mark, added Mark) (out []Mark) {
-	if added.Version == "" { // dnet 0.7.0 sends no marks
-		return marks
-	}
-
 	for _, mark := range marks {
 		// isSame is also true for one directory under two project names, but each of these keeps its own mark.
 		isSuperseded := mark.Version == added.Version && mark.Project == added.Project && mark.isSame(added.Checkout)
@@ -118,7 +114,7 @@ func (t Tree) marksOf(name string, entry Entry) (out []Mark) {
 type origin int
 
 const (
-	// fromUnknown is a version that 0.7.0 has recorded, without its checkout.
+	// fromUnknown is a version without a mark, as in the lists that 0.7.0 has stored.
 	fromUnknown origin = iota
 	fromOtherCheckout
 	// fromOtherDirectory is a version that this checkout has had, but not in its present directory.

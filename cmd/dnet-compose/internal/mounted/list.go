@@ -36,7 +36,7 @@ type fileRecord struct {
 	Host []string `json:"host"`
 	// Source is the fingerprint of the project's file.
 	Source string `json:"source"`
-	// Marks says which checkouts have had this version and earlier ones. A record of 0.7.0 has none.
+	// Marks says which checkouts have had this version and earlier ones. The lists of 0.7.0 have none.
 	Marks []Mark `json:"marks,omitempty"`
 }
 
@@ -62,42 +62,32 @@ func (s *Store) listPathIn(state, directory string) string {
 	return filepath.Join(state, fmt.Sprintf("%x.json", sum[:16]))
 }
 
-// readList returns the list of checksums of a project's directory. It merges the lists in s.Former with the one in
-// s.State, which takes precedence.
+// readList returns the list of checksums of a project's directory, including the records of the former lists.
 func (s *Store) readList(directory string) (*checksumList, error) {
-	merged := &checksumList{Version: listVersion, Files: map[string]fileRecord{}, Mounts: map[string]stamp{}}
-	for _, state := range slices.Backward(s.stateDirectories()) {
-		path := s.listPathIn(state, directory)
-		stored, err := readListFile(path)
-		isUnreadableFormer := state != s.State && errors.Is(err, fs.ErrPermission) // NFS may deny root a home
-		isMissing := errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
-		if isMissing || isUnreadableFormer {
-			continue
-		}
-		if err != nil {
-			return nil, fmt.Errorf("list of checksums %q: %w; "+
-				"if you delete it, files that differ from the project's stay as they are", path, err)
-		}
-
-		merged.overlay(stored)
+	merged, err := s.readFormerLists(directory)
+	if err != nil {
+		return nil, err
 	}
-	return merged, nil
+
+	return merged, merged.addFile(s.listPath(directory))
 }
 
-// overlay copies the records and stamps of a newer list over those of l.
-func (l *checksumList) overlay(newer *checksumList) {
-	for key, record := range newer.Files {
-		// A record without marks is from dnet 0.7.0, which had a list for each login. Either login may have been the
-		// last to write the file, so the fingerprints of both lists count.
-		if len(record.Marks) == 0 {
-			record.Host = append(record.Host, l.Files[key].Host...)
-			slices.Sort(record.Host)
-			record.Host = slices.Compact(record.Host)
-		}
-		l.Files[key] = record
+// addFile adds the records of a stored list, which take precedence. The file may be missing.
+func (l *checksumList) addFile(path string) error {
+	stored, err := readListFile(path)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("list of checksums %q: %w; "+
+			"if you delete it, files that differ from the project's stay as they are", path, err)
 	}
 
-	maps.Copy(l.Mounts, newer.Mounts)
+	stored.migrateUnmarked(l)
+	maps.Copy(l.Files, stored.Files)
+	maps.Copy(l.Mounts, stored.Mounts)
+
+	return nil
 }
 
 func readListFile(path string) (*checksumList, error) {

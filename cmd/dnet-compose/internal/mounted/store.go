@@ -26,7 +26,7 @@ const MaxBlobSize = 8 << 20
 type Store struct {
 	// State is the directory of the private state. Only its owner can read it.
 	State string
-	// Former lists the directories in which 0.7.0 may have left checksums. They are only read.
+	// Former lists the directories that may have further lists of checksums; see readFormerLists. They are only read.
 	Former []string
 	// Host identifies this host, so that hosts that share a home directory keep separate state.
 	Host string

@@ -73,7 +73,7 @@ func (o *Set) IsOfOtherRelease(container survey.Container) bool {
 }
 
 // MayHaveOtherHash reports whether the local Compose may hash a container's settings otherwise than its creator did. The hash
-// of a built service also covers the default platform of the machine, which release 0.9.0 passed on.
+// of a built service also covers the default platform of the machine, if 0.9.0 has created the container.
 func (o *Set) MayHaveOtherHash(h *survey.Facts, service string, container survey.Container) bool {
 	return o.IsOfOtherRelease(container) || (o.project.Services[service].Build != nil && container.Hash() != h.Hashes[service])
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/loader"
@@ -119,8 +118,8 @@ func (f File) splitLines() []string {
 	return lines
 }
 
-// formatForRecord returns the file's text as the project's record has it: without the selector lines and OptPlainData, and
-// with the name in the directory. Release 0.9.0 would take a selector line for a host, and refuses the option and a variable.
+// formatForRecord returns the file's text as the project's record has it: without the selector lines, which need the project's
+// files, and with the name in the directory.
 func (f *hostsFile) formatForRecord() string {
 	lines := strings.Split(f.source.Text, "\n")
 	for i, line := range f.source.splitLines() {
@@ -128,44 +127,10 @@ func (f *hostsFile) formatForRecord() string {
 			lines[i] = ""
 		} else if directoryLine.MatchString(line) {
 			lines[i] = "project: directory " + f.HostDirectory
-		} else if others, hadAny := dropAddedOptions(line); hadAny {
-			lines[i] = others
 		}
 	}
 
 	return strings.Join(lines, "\n")
-}
-
-// isAddedOption reports whether a word is an option that release 0.9.0 refuses. The record keeps such options apart, so that
-// this release can still read it.
-func isAddedOption(word string) bool { return parsePlainData(word) != "" || parseMonitor(word) > 0 }
-
-// formatAddedOptions returns a line for each added option, with a line break before it.
-func (f *hostsFile) formatAddedOptions() string {
-	var text strings.Builder
-	for _, o := range f.serviceOptions {
-		if isAddedOption(o.option) {
-			fmt.Fprintf(&text, "\nservice %s: %s", o.key, o.option)
-		}
-	}
-
-	return text.String()
-}
-
-// dropAddedOptions returns a line of compose.hosts without the added options, and whether it had any.
-func dropAddedOptions(line string) (_ string, hadAny bool) {
-	match := optionLine.FindStringSubmatch(line)
-	if match == nil {
-		return line, false
-	}
-
-	words := splitWords(match[3])
-	others := slices.DeleteFunc(slices.Clone(words), isAddedOption)
-	if len(others) == 0 {
-		return "", len(words) > 0
-	}
-
-	return match[1] + " " + match[2] + ": " + strings.Join(others, " "), len(others) < len(words)
 }
 
 // FileName returns the name of the file that has placed the project.

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 )
 
@@ -42,12 +40,10 @@ func (p Project) WithRecordedHosts(record *versions.Record, view Viewpoint) (_ *
 // resolveLines gives each line its members, and an address for each line that would select this machine by mistake.
 func (v Viewpoint) resolveLines(recorded []Host, record *versions.Record) ([]Host, error) {
 	lines := slices.Clone(recorded)
+	members := v.migrateMembers(recorded, record)
 
 	for i, line := range recorded {
-		member, isKnown := record.Outline.Members[line.Name]
-		if !isKnown && v.selectsThisMachine(line) {
-			member, isKnown = v.guessMember(line, recorded, record)
-		}
+		member, isKnown := members[line.Name]
 
 		lines[i].Members = v.Members
 		if isKnown {
@@ -85,31 +81,6 @@ func socketOf(line Host) string {
 
 func (v Viewpoint) isSelf(member versions.Member) bool {
 	return member.ID == v.SelfID || (v.SelfID == "" && v.IsOwnRecord && v.IsHere(member.Name))
-}
-
-// guessMember finds the host of a line that release 0.9.0 has recorded, and that selects this machine. That is the member with
-// the line's name, or else the only host of the last deployment that no other line names. A name or an address of this
-// machine that is the same everywhere means this machine.
-func (v Viewpoint) guessMember(line Host, lines []Host, record *versions.Record) (_ versions.Member, isKnown bool) {
-	address, _ := netip.ParseAddr(line.Name) // it is invalid for a name
-	isRelative := socketOf(line) != "" || line.Name == "localhost" || address.IsLoopback()
-
-	candidates := lists.Filter(v.Members, func(member versions.Member) bool {
-		if !isRelative {
-			return member.ID == v.SelfID || (v.SelfID == "" && member.Name == line.Name)
-		}
-
-		_, hasTakenPart := record.Hosts[member.ID]
-		isNamedByOther := slices.ContainsFunc(lines, func(other Host) bool {
-			return other.Name != line.Name && (other.Name == member.Name || other.NameOrAddress() == member.Name)
-		})
-		return hasTakenPart && !isNamedByOther
-	})
-	if len(candidates) != 1 {
-		return versions.Member{}, false
-	}
-
-	return candidates[0], true
 }
 
 // JoinOutlines returns an outline without services that has the hosts of some projects, or else the asked host.

@@ -7,6 +7,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 )
 
 // readStorage inspects the places of the project's data on all hosts, and compares the hosts' stamps with the record. It
@@ -36,9 +37,9 @@ func (s *surveyor) readStorage(ctx context.Context) error {
 	}
 
 	for _, h := range hosts {
-		if s.found.Record != nil && h.Storage.State != "" {
-			hasContainer := func(service string) bool { return h.HasContainerOn(s.project, service) }
-			s.found.Record.CompareStamp(h.ID, h.Storage.State, h.Storage.Stamp, hasContainer)
+		stamp := versions.HostStamp{HostID: h.ID, StateDirectory: h.Storage.State, Stamp: h.Storage.Stamp}
+		if record := s.found.Record; record != nil && h.Storage.State != "" && record.HasReverted(stamp) {
+			record.MarkReverted(stamp, func(service string) bool { return h.HasContainerOn(s.project, service) })
 		}
 	}
 	s.readLocalMarks()

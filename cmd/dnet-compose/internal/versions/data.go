@@ -33,12 +33,14 @@ type Copy struct {
 	Service string `json:"service"`
 	Location
 	// Mount is the path at which the service's containers mount the copy, and IsReadOnly says that they only read it.
-	// Release 0.9.0 records neither.
+	// Both are unknown for a copy that no command has seen mounted, and in the records that 0.9.0 has stored.
 	Mount      string `json:"mount,omitempty"`
 	IsReadOnly bool   `json:"read_only,omitempty"`
 	// HostID is the ID of the host's dnet, which a reinstallation changes. Host is its name in compose.hosts.
 	HostID string `json:"host_id"`
 	Host   string `json:"host"`
+	// Reverted is set if the copy was lost when its host returned to a snapshot. HostID then matches no host.
+	Reverted Reversion `json:"reverted,omitzero"`
 
 	State State `json:"state"`
 	// Since is when the copy got its state. Seen is when a command last found a container that mounts it.
@@ -53,8 +55,14 @@ type Copies []Copy
 
 // Find returns the entry for a service's data on a host, or nil.
 func (c Copies) Find(service string, location Location, hostID string) *Copy {
+	return c.FindSame(Copy{Service: service, Location: location, HostID: hostID})
+}
+
+// FindSame returns the entry for the same copy as another entry, or nil.
+func (c Copies) FindSame(other Copy) *Copy {
 	i := slices.IndexFunc(c, func(entry Copy) bool {
-		return entry.Service == service && entry.Location == location && entry.HostID == hostID
+		isOnSameHost := entry.HostID == other.HostID && entry.Reverted == other.Reverted
+		return entry.Service == other.Service && entry.Location == other.Location && isOnSameHost
 	})
 	if i < 0 {
 		return nil
@@ -65,7 +73,7 @@ func (c Copies) Find(service string, location Location, hostID string) *Copy {
 
 // AddIfNewer adds an entry, unless there is one for the same copy whose state is more recent.
 func (c *Copies) AddIfNewer(entry Copy) {
-	known := c.Find(entry.Service, entry.Location, entry.HostID)
+	known := c.FindSame(entry)
 	if known == nil {
 		*c = append(*c, entry)
 	} else if entry.Since.After(known.Since) {
@@ -77,7 +85,7 @@ func (c *Copies) AddIfNewer(entry Copy) {
 // whatever the clocks of the deploying machines say.
 func (c *Copies) Set(entry Copy) {
 	entry.Since = time.Now()
-	if known := c.Find(entry.Service, entry.Location, entry.HostID); known != nil && !entry.Since.After(known.Since) {
+	if known := c.FindSame(entry); known != nil && !entry.Since.After(known.Since) {
 		entry.Since = known.Since.Add(time.Millisecond)
 	}
 

@@ -3,6 +3,7 @@ package versions
 import (
 	"fmt"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 )
@@ -11,7 +12,7 @@ func copyOn(host string, state State) Copy {
 	return Copy{Service: "db", Location: Location{Volume: "data"}, HostID: host, Host: host, State: state}
 }
 
-func TestCompareStamp(t *testing.T) {
+func TestLowerStampRevertsTheLiveCopies(t *testing.T) {
 	for name, test := range map[string]struct {
 		state                     string
 		stamp                     int64
@@ -27,19 +28,64 @@ func TestCompareStamp(t *testing.T) {
 		hasContainer := func(service string) bool { return test.hasContainers && service == "db" }
 
 		r := NewRecord()
+		compare := func() {
+			if now := (HostStamp{HostID: "b", StateDirectory: test.state, Stamp: test.stamp}); r.HasReverted(now) {
+				r.MarkReverted(now, hasContainer)
+			}
+		}
+
 		r.SetStamp(StampKey("b", "/state"), 5)
 		r.Data = Copies{copyOn("b", Live), copyOn("b", Superseded), copyOn("c", Live)}
-		r.CompareStamp("b", test.state, test.stamp, hasContainer)
+		compare()
 
 		// A copy that becomes live afterwards is not lost again.
 		r.Data = append(r.Data, copyOn("b", Live))
-		r.CompareStamp("b", test.state, test.stamp, hasContainer)
+		compare()
 
 		for i, entry := range r.Data {
 			if want := i == 0 && test.isReverted; entry.IsReverted() != want {
 				t.Errorf("%s: entry %d is %+v", name, i, entry)
 			}
 		}
+	}
+}
+
+func TestRevertedCopiesStayApart(t *testing.T) {
+	r := NewRecord()
+	for i, host := range []string{"b", "c", "b"} {
+		r.Data.MakeLive(copyOn(host, Live))
+		r.SetStamp(StampKey(host, "/state"), int64(i+2))
+		r.MarkReverted(HostStamp{HostID: host, StateDirectory: "/state", Stamp: 1}, nil)
+	}
+
+	var copies Copies
+	for _, entry := range r.Data {
+		copies.AddIfNewer(entry)
+	}
+	if len(copies) != 3 || copies.Find("db", Location{Volume: "data"}, "b") != nil {
+		t.Errorf("the copies are %+v", copies)
+	}
+}
+
+// Release 0.10.0 writes and recognises a reverted copy only by the suffix of its host's ID.
+func TestRevertedCopyIsSharedWithThePreviousRelease(t *testing.T) {
+	const hostID = `"host_id":"b before stamp 5"`
+
+	r, err := Parse([]byte(`{"format": 2, "id": "a", "clock": {}, "details": {}, "services": {}, "hosts": {},
+		"data": [{"service": "db", "volume": "data", "state": "live", ` + hostID + `}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if entry := r.Data[0]; entry.Reverted != (Reversion{HostID: "b", Stamp: 5}) || entry.HostID != noHost {
+		t.Errorf("the entry is %+v", entry)
+	}
+
+	part, err := r.Part(func(string) bool { return true })
+	if err != nil || !strings.Contains(string(part), hostID) {
+		t.Fatalf("the part is %s, %v", part, err)
+	}
+	if again, err := Parse(part); err != nil || !reflect.DeepEqual(again.Data, r.Data) {
+		t.Errorf("the part opens as %+v, %v", again, err)
 	}
 }
 

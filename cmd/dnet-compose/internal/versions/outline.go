@@ -14,11 +14,9 @@ type Outline struct {
 	// Hosts is the text of compose.hosts, and Compose that of a Compose file.
 	Hosts   string `json:"hosts"`
 	Compose string `json:"compose"`
-	// AddedLines continues Hosts with the options that release 0.9.0 would refuse there.
-	AddedLines string `json:"added_lines,omitempty"`
 	// Compatible is true if the containers are named as in Compose 1.
 	Compatible bool `json:"compatible,omitempty"`
-	// Members says which host of the cluster each line of Hosts has meant, by the line's name. Release 0.9.0 leaves it out.
+	// Members says which host of the cluster each line of Hosts has meant, by the line's name. The records of 0.9.0 lack it.
 	Members map[string]Member `json:"members,omitempty"`
 }
 
@@ -31,7 +29,7 @@ type Member struct {
 // Equal reports whether two outlines are the same.
 func (o Outline) Equal(other Outline) bool {
 	return o.Project == other.Project && o.Directory == other.Directory && o.Hosts == other.Hosts && o.Compose == other.Compose &&
-		o.AddedLines == other.AddedLines && o.Compatible == other.Compatible && maps.Equal(o.Members, other.Members)
+		o.Compatible == other.Compatible && maps.Equal(o.Members, other.Members)
 }
 
 // Details has the settings of a service that a rollback leaves as they are, but that may hold a password. So only the

@@ -13,7 +13,7 @@ func TestOutlinesDifferInEachField(t *testing.T) {
 	}
 
 	for _, other := range []Outline{
-		{Project: "x"}, {Directory: "x"}, {Hosts: "x"}, {Compose: "x"}, {AddedLines: "x"}, {Compatible: true}, {Members: map[string]Member{"a": {}}},
+		{Project: "x"}, {Directory: "x"}, {Hosts: "x"}, {Compose: "x"}, {Compatible: true}, {Members: map[string]Member{"a": {}}},
 	} {
 		if other.Equal(Outline{}) {
 			t.Errorf("%+v equals the empty outline", other)
@@ -45,5 +45,14 @@ func TestOnlyOutlinedRecordsAreListed(t *testing.T) {
 
 	if records := ParseOutlined([][]byte{[]byte("damaged"), encode(NewRecord()), encode(outlined)}); len(records) != 1 || records[0].ID != outlined.ID {
 		t.Errorf("got %s", encode(records))
+	}
+}
+
+func TestOutlineOfThePreviousReleaseGetsItsAddedLines(t *testing.T) {
+	record, err := Parse([]byte(`{"format": 2, "id": "a", "clock": {}, "details": {}, "services": {}, "hosts": {},
+		"outline": {"hosts": "host1 web\nservice web: start-first", "added_lines": "\nservice web: monitor=1s"}}`))
+
+	if want := "host1 web\nservice web: start-first\nservice web: monitor=1s"; err != nil || record.Outline.Hosts != want {
+		t.Errorf("got %+v, %v", record, err)
 	}
 }

@@ -2,12 +2,82 @@ package versions
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 )
+
+// This file converts the records that earlier releases have stored. The rest of the package knows one format.
 
 // firstFormat is that of release 0.8.0, which has kept the whole record on the deploying host.
 const firstFormat = 1
+
+// FirstRecordBlob is the name of a record of the first format, and FirstDeployerBlob that of its ID on each host. Both are
+// deleted once the hosts have their parts.
+const (
+	FirstRecordBlob   = "versions"
+	FirstDeployerBlob = "deployer"
+)
+
+// migrate decodes a stored record, and converts it to the present format.
+func migrate(storedFormat int, data []byte) (*Record, error) {
+	if storedFormat == firstFormat {
+		return parseFirstFormat(data)
+	}
+
+	var stored struct {
+		Record
+		Outline *struct {
+			Outline
+			// AddedLines has the options of compose.hosts that 0.10.0 has stored apart from the other lines.
+			AddedLines string `json:"added_lines"`
+		} `json:"outline"`
+	}
+	if err := json.Unmarshal(data, &stored); err != nil {
+		return nil, err
+	}
+
+	record := &stored.Record
+	if stored.Outline != nil {
+		record.Outline = &stored.Outline.Outline
+		record.Outline.Hosts += stored.Outline.AddedLines
+	}
+	for i := range record.Data {
+		record.Data[i].decodeReversion()
+	}
+
+	return record, nil
+}
+
+// revertedInfix is how 0.10.0 marks a reverted copy: it puts this and the stamp after the ID of the host.
+const revertedInfix = " before stamp "
+
+// decodeReversion sets the fields of a reverted copy from its stored host ID.
+func (c *Copy) decodeReversion() {
+	if hostID, stamp, isReverted := strings.Cut(c.HostID, revertedInfix); isReverted {
+		c.HostID = noHost
+		c.Reverted.HostID = hostID
+		c.Reverted.Stamp, _ = strconv.ParseInt(stamp, 10, 64) // the stamp only tells two reversions apart
+	}
+}
+
+// encodeReversion gives a reverted copy the host ID by which 0.10.0 recognises it. That release ignores Copy.Reverted.
+func (c *Copy) encodeReversion() {
+	if c.IsReverted() {
+		c.HostID = fmt.Sprint(c.Reverted.HostID, revertedInfix, c.Reverted.Stamp)
+	}
+}
+
+// AdoptVersions replaces the versions by those of a record of the first format.
+func (r *Record) AdoptVersions(first *Record) {
+	r.ID = first.ID
+	r.Services = first.Services
+	r.Details = first.Details
+	r.LastDeployment = first.LastDeployment
+	r.Hosts = first.Hosts
+}
 
 type firstRecord struct {
 	ID string
