@@ -9,6 +9,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/plaintext"
 )
 
 // This file enables, disables and drains service backends, on any host.
@@ -118,7 +119,7 @@ func (s *Server) getMembership(r *request) (any, error) {
 		return nil, err
 	}
 	m := reply.Membership
-	m.State, m.Reason = printable(m.State), printable(m.Reason)
+	m.State, m.Reason = plaintext.Sanitize(m.State), plaintext.Sanitize(m.Reason)
 	return m, nil
 }
 

@@ -316,7 +316,7 @@ func (a *applier) filter(run netstate.Changes) error {
 // ranges in concatenated nftables sets, which that version introduced. The version is checked only after a failure,
 // because distributions backport the feature.
 func blameOldKernel(err error, release string) error {
-	if atLeast(release, 5, 6) || (!errors.Is(err, unix.EOPNOTSUPP) && !errors.Is(err, unix.EINVAL)) {
+	if atLeast(release, "5.6") || (!errors.Is(err, unix.EOPNOTSUPP) && !errors.Is(err, unix.EINVAL)) {
 		return err
 	}
 	return cnm.E("", cnm.Unsupported, fmt.Errorf("the firewall rules need Linux 5.6 or later, and this is %s: %w", release, err))

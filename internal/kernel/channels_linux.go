@@ -86,7 +86,7 @@ func (h *host) watchIPsec(socket *os.File) error {
 // hasIPsec reports whether the kernel supports IPsec and is new enough (Linux 5.0) for firewall rules to match on SAs.
 func (s *openNamespace) hasIPsec() bool {
 	_, err := s.sysctls.Read("net/core/xfrm_acq_expires")
-	return err == nil && atLeast(Release(), 5, 0)
+	return err == nil && atLeast(Release(), "5.0")
 }
 
 // hasSocket reports whether the calling thread's namespace has any socket of the given netlink protocol.

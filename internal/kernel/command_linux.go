@@ -8,11 +8,11 @@ import (
 	"strings"
 	"syscall"
 	"time"
-	"unicode"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/internal/kernel/lowmem"
+	"github.com/docker/libnetwork/internal/util/plaintext"
 )
 
 // RunCommand implements Ports.
@@ -74,5 +74,5 @@ func (l *lastLine) Write(p []byte) (int, error) {
 func (l *lastLine) String() string {
 	text := strings.TrimSpace(string(l.tail))
 	text = text[strings.LastIndexAny(text, "\r\n")+1:]
-	return strings.Join(strings.FieldsFunc(strings.ToValidUTF8(text[:min(len(text), maxLine)], ""), unicode.IsControl), " ")
+	return plaintext.Sanitize(text[:min(len(text), maxLine)])
 }

@@ -120,7 +120,7 @@ func (f *fastPaths) prepare(ctx context.Context, conn *rtnl.Conn) error {
 
 func (f *fastPaths) giveUp(err error) {
 	rights := "root"
-	if !atLeast(Release(), 5, 11) {
+	if !atLeast(Release(), "5.11") {
 		rights = "Linux 5.10, root, CAP_SYS_RESOURCE or an unlimited RLIMIT_MEMLOCK"
 	}
 	f.unable = cnm.E("fast path", cnm.Unsupported,

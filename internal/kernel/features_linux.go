@@ -105,7 +105,7 @@ func (h *host) requireESP(ctx context.Context) error {
 // rules cannot match on a packet's outbound SA.
 func probeESP(ctx context.Context) (bool, error) {
 	conn, err := rtnl.DialIPsec()
-	if errors.Is(err, unix.EPROTONOSUPPORT) || !atLeast(Release(), 5, 0) {
+	if errors.Is(err, unix.EPROTONOSUPPORT) || !atLeast(Release(), "5.0") {
 		return false, nil
 	}
 	if err != nil {

@@ -100,7 +100,7 @@ func Open(options Options) (Host, error) {
 	if h.log == nil {
 		h.log = slog.New(slog.DiscardHandler)
 	}
-	h.fastPaths.countsDirect = sync.OnceValue(func() bool { return atLeast(Release(), 6, 7) })
+	h.fastPaths.countsDirect = sync.OnceValue(func() bool { return atLeast(Release(), "6.7") })
 	h.fastPaths.h, h.prober.fastPaths = h, &h.fastPaths
 	h.flowCache.h, h.flowCache.changed = h, make(chan struct{}, 1)
 	h.resident, h.pool = newResident(h), newPool(h, options.Ready)

@@ -13,7 +13,7 @@ func TestAtLeast(t *testing.T) {
 		"5.18.0": true, "5.18": true, "6.1.0-18-amd64": true, "10.0": true,
 		"5.17.9": false, "4.19.0": false, "5.4-rc1": false, "": false, "next": false,
 	} {
-		if got := atLeast(release, 5, 18); got != want {
+		if got := atLeast(release, "5.18"); got != want {
 			t.Errorf("%q: got %v, want %v", release, got, want)
 		}
 	}

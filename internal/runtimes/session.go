@@ -5,8 +5,6 @@ import (
 	"errors"
 	"reflect"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
 	"github.com/docker/libnetwork/internal/util/backoff"
+	"github.com/docker/libnetwork/internal/util/release"
 )
 
 const (
@@ -109,9 +108,8 @@ func (s *session) readInfo(ctx context.Context) {
 		return
 	}
 	s.liveRestore.Store(info.LiveRestoreEnabled)
-	major, _, _ := strings.Cut(info.ServerVersion, ".")
-	number, _ := strconv.Atoi(major) // a build from source may have no number, or that of its Go module
-	s.f.Containers.listsExposed.Store(17 <= number && number < 29)
+	// A build from source may have no number, or that of its Go module.
+	s.f.Containers.listsExposed.Store(!release.IsBefore(info.ServerVersion, "17") && release.IsBefore(info.ServerVersion, "29"))
 }
 
 // awaitSignals waits, while Docker shuts down, until Docker has reported the stop signal of every backend. That does not

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/docker/libnetwork/cmd/internal/setup"
+	"github.com/docker/libnetwork/internal/util/release"
 )
 
 // facts is a host's state, as survey.sh prints it.
@@ -192,11 +192,7 @@ func (f facts) daemonRuns() bool { return f.id != "" }
 
 // hasOldDocker reports whether the host's Docker is older than 28. A build from source has no number, and is taken to
 // be recent.
-func (f facts) hasOldDocker() bool {
-	major, _, _ := strings.Cut(f.dockerVersion, ".")
-	number, err := strconv.Atoi(major)
-	return err == nil && number < 28
-}
+func (f facts) hasOldDocker() bool { return release.IsKnownBefore(f.dockerVersion, "28") }
 
 // dockerInstructions returns the URL of Docker's installation instructions for the host's distribution.
 func (f facts) dockerInstructions() string {

@@ -33,21 +33,6 @@ func releaseOf(version string) string {
 	return number
 }
 
-// compareVersions orders versions as dpkg and rpm do: by the numbers of the release, with a pre-release before its release.
-func compareVersions(a, b string) int {
-	compareNumbers := func(x, y string) int { return cmp.Or(cmp.Compare(len(x), len(y)), cmp.Compare(x, y)) }
-	if order := slices.CompareFunc(strings.Split(releaseOf(a), "."), strings.Split(releaseOf(b), "."), compareNumbers); order != 0 {
-		return order
-	}
-
-	_, suffixA, _ := strings.Cut(a, "~")
-	_, suffixB, _ := strings.Cut(b, "~")
-	if suffixA == "" || suffixB == "" {
-		return cmp.Compare(len(suffixB), len(suffixA))
-	}
-	return cmp.Compare(suffixA, suffixB)
-}
-
 // goArchitecture translates the names of uname and rpm.
 func goArchitecture(name string) string {
 	return cmp.Or(map[string]string{"x86_64": "amd64", "aarch64": "arm64"}[name], name)

@@ -1,7 +1,6 @@
 package addhosts
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -191,17 +190,6 @@ func TestHostCannotClaimAnotherLogin(t *testing.T) {
 
 	if !p.mayHaveID(worker, "host2") || p.mayHaveID(worker, "host3") {
 		t.Error("want that host2 may have its own ID, and not that of host3")
-	}
-}
-
-func TestCompareVersions(t *testing.T) {
-	ordered := []string{"", "0.9.0~dev", "0.9.0", "0.9.1", "0.10.0~dev", "0.10.0~git20270101.b", "0.10.0~git20270102.a", "0.10.0~rc1", "0.10.0", "1.0.0"}
-	for i, a := range ordered {
-		for j, b := range ordered {
-			if got, want := compareVersions(a, b), cmp.Compare(i, j); got != want {
-				t.Errorf("%q and %q: got %d, want %d", a, b, got, want)
-			}
-		}
 	}
 }
 

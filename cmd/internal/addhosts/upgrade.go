@@ -118,7 +118,7 @@ func orderForUpgrade(hosts []*host) []*host {
 func newestVersion(packages []packageFile, fallback string) string {
 	newest := ""
 	for _, file := range packages {
-		if compareVersions(file.version, newest) > 0 {
+		if release.Compare(file.version, newest) > 0 {
 			newest = file.version
 		}
 	}
@@ -164,9 +164,9 @@ func (p *planner) planHostUpgrade(h *host) error {
 
 	// A renamed file may be any build of its release, so it is always installed.
 	isRenamed := file.version == ""
-	order := compareVersions(f.version, file.version)
+	order := release.Compare(f.version, file.version)
 	if isRenamed {
-		order = compareVersions(releaseOf(f.version), releaseOf(p.version))
+		order = release.Compare(releaseOf(f.version), releaseOf(p.version))
 	}
 	if order > 0 {
 		return fmt.Errorf("it has dnet %s, which is newer than the package; to roll back, see docs/operations/upgrade.md", f.version)
@@ -228,7 +228,7 @@ func (p *planner) noteOlderHosts(hosts []*host) {
 	var logins []string
 	for _, h := range hosts {
 		for _, entry := range h.cluster {
-			isOlder := compareVersions(entry.Release, releaseOf(p.version)) < 0
+			isOlder := release.Compare(entry.Release, releaseOf(p.version)) < 0
 			isNamedButDown := slices.ContainsFunc(hosts, func(named *host) bool {
 				return !named.facts.daemonRuns() && named.facts.linkOf(entry.Address) != ""
 			})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/util/plaintext"
 )
 
 // shortestReach is the minimum interval between two connectivity measurements in "dnet cluster top".
@@ -83,7 +84,7 @@ func (a *app) reachPictures(ctx context.Context, c *client.Client, reach httpapi
 		width, height := screen.size()
 		title := fmt.Sprintf("%s, every %s; press q to quit", time.Now().Format(time.TimeOnly), interval)
 		if err != nil {
-			title = "update failed: " + printable(err.Error())
+			title = "update failed: " + plaintext.Sanitize(err.Error())
 		}
 		screen.draw(append([]string{shorten(title, width)}, a.reachPicture(reach, width, max(height-1, 0))...))
 		select {
@@ -104,7 +105,7 @@ func (a *app) reachPictures(ctx context.Context, c *client.Client, reach httpapi
 func (a *app) reachPicture(r httpapi.ClusterReach, width, height int) []string {
 	var problems []string
 	for _, p := range r.Problems {
-		problems = append(problems, wrap(printable(p.Message+"; "+p.Fix), width, "  ")...)
+		problems = append(problems, wrap(plaintext.Sanitize(p.Message+"; "+p.Fix), width, "  ")...)
 	}
 	hosts, matrix := reachHosts(r, width), a.reachMatrix(r, width)
 	if len(problems) > 0 {
@@ -140,8 +141,8 @@ func reachHosts(r httpapi.ClusterReach, width int) []string {
 			reaches, trips = reached(r, h.ID)
 			containers = strconv.Itoa(h.Containers)
 		}
-		_, _ = fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", i+1, printable(cmp.Or(h.Name, cut(h.ID, false))), reaches, trips, containers,
-			hostAddress(h.Host), printable(strings.Join(h.Networks, " ")), printable(hostPath(h.Host)), hostMTU(h.Host))
+		_, _ = fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", i+1, plaintext.Sanitize(cmp.Or(h.Name, cut(h.ID, false))), reaches, trips, containers,
+			hostAddress(h.Host), plaintext.Sanitize(strings.Join(h.Networks, " ")), plaintext.Sanitize(hostPath(h.Host)), hostMTU(h.Host))
 	}
 	_ = table.Flush()
 	lines := strings.Split(strings.TrimSuffix(text.String(), "\n"), "\n")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/util/plaintext"
 )
 
 // nameWidth is the maximum width of a service or network name in the table of services. It leaves room on the line for
@@ -22,9 +23,9 @@ const floatingUsage = "keep each IP address of --publish on one live host, which
 func floatingHolders(addresses []httpapi.FloatingAddress) string {
 	var out []string
 	for _, a := range addresses {
-		text := a.Address.String() + " on " + cmp.Or(printable(a.Host), "no host")
+		text := a.Address.String() + " on " + cmp.Or(plaintext.Sanitize(a.Host), "no host")
 		if a.CommandError != "" {
-			text += " (command failed: " + printable(a.CommandError) + ")"
+			text += " (command failed: " + plaintext.Sanitize(a.CommandError) + ")"
 		} else if a.Pending {
 			text += " (command running)"
 		}
@@ -59,10 +60,10 @@ func memberNames(ctx context.Context, c *client.Client, network string, endpoint
 func floatingWarnings(addresses []httpapi.FloatingAddress) (out []string) {
 	for _, a := range addresses {
 		if a.Fault != "" {
-			out = append(out, fmt.Sprintf("floating address %s: %s", a.Address, printable(a.Fault)))
+			out = append(out, fmt.Sprintf("floating address %s: %s", a.Address, plaintext.Sanitize(a.Fault)))
 		}
 		if a.CommandError != "" {
-			out = append(out, fmt.Sprintf("floating address %s: the command of host %q failed: %s", a.Address, a.Host, printable(a.CommandError)))
+			out = append(out, fmt.Sprintf("floating address %s: the command of host %q failed: %s", a.Address, a.Host, plaintext.Sanitize(a.CommandError)))
 		}
 	}
 	return out
@@ -122,7 +123,7 @@ func balancedTable(services []httpapi.BalancedService, whole bool) string {
 		for _, port := range s.IngressPorts {
 			text := arrow(port)
 			if i := slices.IndexFunc(s.Floating, func(a httpapi.FloatingAddress) bool { return a.Address == port.HostIP }); i >= 0 {
-				text += " on " + cmp.Or(printable(s.Floating[i].Host), "no host")
+				text += " on " + cmp.Or(plaintext.Sanitize(s.Floating[i].Host), "no host")
 			}
 			ports = append(ports, text)
 		}

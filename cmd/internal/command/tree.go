@@ -9,6 +9,7 @@ import (
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/internal/topology"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/util/plaintext"
 )
 
 // node is a line of a tree, with its children. Tabs in its text separate columns, which are aligned among siblings.
@@ -38,7 +39,7 @@ func forest(t topology.Topology) (out []node) {
 			out = append(out, networks...)
 			continue
 		}
-		text := "host " + printable(h.Name)
+		text := "host " + plaintext.Sanitize(h.Name)
 		if h.Address.IsValid() {
 			text += "  " + h.Address.String()
 		}
@@ -57,7 +58,7 @@ func forest(t topology.Topology) (out []node) {
 
 func hostNodes(h topology.Host) (out []node) {
 	for _, n := range h.Networks {
-		text := "network " + printable(n.Name) + strings.TrimRight("  "+joined(n.Subnets), " ") + "  driver " + n.Driver
+		text := "network " + plaintext.Sanitize(n.Name) + strings.TrimRight("  "+joined(n.Subnets), " ") + "  driver " + n.Driver
 		if n.Internal {
 			text += ", internal"
 		}
@@ -71,7 +72,7 @@ func hostNodes(h topology.Host) (out []node) {
 
 func containerNodes(containers []topology.Container) (out []node) {
 	for _, c := range containers {
-		name := printable(c.Name)
+		name := plaintext.Sanitize(c.Name)
 		if c.ID == "" {
 			name += " (endpoint without a container)"
 		}
@@ -81,11 +82,11 @@ func containerNodes(containers []topology.Container) (out []node) {
 }
 
 func serviceNode(s topology.Service) node {
-	out := node{text: strings.TrimRight("service "+printable(s.Name)+"."+printable(s.Network)+"  "+joined(s.Addresses), " ")}
+	out := node{text: strings.TrimRight("service "+plaintext.Sanitize(s.Name)+"."+plaintext.Sanitize(s.Network)+"  "+joined(s.Addresses), " ")}
 	if len(s.Ports) > 0 {
 		where := "all hosts"
 		if len(s.PortHosts) > 0 {
-			where = printable(strings.Join(s.PortHosts, ", "))
+			where = plaintext.Sanitize(strings.Join(s.PortHosts, ", "))
 		}
 		out.text += "  " + arrows(s.Ports) + " on " + where
 	}
@@ -95,12 +96,12 @@ func serviceNode(s topology.Service) node {
 	for _, m := range s.Members {
 		state := m.State
 		if m.Reason != "" {
-			state += ": " + printable(m.Reason)
+			state += ": " + plaintext.Sanitize(m.Reason)
 		}
 		if m.Host != "" {
-			state = "on " + printable(m.Host) + "\t" + state
+			state = "on " + plaintext.Sanitize(m.Host) + "\t" + state
 		}
-		out.below = append(out.below, node{text: printable(m.Name) + "\t" + state})
+		out.below = append(out.below, node{text: plaintext.Sanitize(m.Name) + "\t" + state})
 	}
 	return out
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
+	"github.com/docker/libnetwork/internal/util/release"
 )
 
 // dockerd describes the Docker daemon on this host. The zero value stands for a Docker version before 28 with default
@@ -83,7 +84,7 @@ func (d dockerd) configFile() string { return dockerapi.ConfigFile(d.arguments, 
 func (d *dockerd) ask(ctx context.Context, socket string) error {
 	// Detect Docker 28 by its API version, 1.48. The release number cannot be used, because builds from source do not
 	// report a usable one.
-	const firstCurrent, patience = 48, 10 * time.Second
+	const firstCurrent, patience = "1.48", 10 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	client := dockerapi.New(socket)
@@ -92,11 +93,10 @@ func (d *dockerd) ask(ctx context.Context, socket string) error {
 	if err != nil {
 		return err
 	}
-	var major, minor int
-	if _, err := fmt.Sscanf(version.APIVersion, "%d.%d", &major, &minor); err != nil {
-		return err
+	if release.Number(version.APIVersion) == "" {
+		return fmt.Errorf("unknown version of Docker's API: %q", version.APIVersion)
 	}
-	d.current = major > 1 || minor >= firstCurrent
+	d.current = !release.IsBefore(version.APIVersion, firstCurrent)
 	info, err := dockerapi.Get[struct{ FirewallBackend struct{ Driver string } }](ctx, client, "/info")
 	if err != nil {
 		return err

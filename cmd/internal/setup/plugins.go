@@ -7,8 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/release"
 )
 
 // installed returns the first of the paths that exists below o.Root, or "" if none does.
@@ -51,9 +53,9 @@ func Podman(o Options) (*Plan, error) {
 // notePodman adds a note if podman is too old to support drop-in files that apply to all Quadlet units. version is the
 // output of "podman --version".
 func (p *Plan) notePodman(version string) {
-	var major, minor int
-	if _, err := fmt.Sscanf(version, "podman version %d.%d", &major, &minor); err == nil && (major < 5 || (major == 5 && minor < 2)) {
-		p.note("podman %d.%d does not read container.d, which needs 5.2: add After=dnet.service under [Unit] in each Quadlet file that uses a dnet network", major, minor)
+	number := release.Number(strings.TrimPrefix(version, "podman version "))
+	if release.IsKnownBefore(number, "5.2") {
+		p.note("podman %s does not read container.d, which needs 5.2: add After=dnet.service under [Unit] in each Quadlet file that uses a dnet network", number)
 	}
 }
 

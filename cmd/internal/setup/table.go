@@ -7,6 +7,8 @@ import (
 	"strings"
 )
 
+const byteOrderMark = "\uFEFF"
+
 // table is the [dnet] table of the daemon's configuration. It is edited by lines, which keeps the user's comments.
 type table struct {
 	// lines holds all lines of the file, not only those of the table.

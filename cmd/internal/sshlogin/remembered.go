@@ -7,6 +7,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // RememberedFile is the file in a daemon's data directory that has the logins by which "dnet cluster add" has reached
@@ -17,9 +20,10 @@ const RememberedFile = "logins"
 // skips a line that it cannot parse, and takes an unreadable file for an empty one.
 func ReadRemembered(dataDirectory string) map[string]string {
 	text, _ := os.ReadFile(filepath.Join(dataDirectory, RememberedFile))
+	text, _, _ = transform.Bytes(unicode.BOMOverride(transform.Nop), text)
 
 	logins := make(map[string]string)
-	for line := range strings.Lines(strings.TrimPrefix(string(text), "\ufeff")) {
+	for line := range strings.Lines(string(text)) {
 		words := strings.Fields(line)
 		if len(words) != 2 {
 			continue

@@ -12,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/release"
 )
 
 // optional reports whether a kernel capability is only reported for information, rather than required.
@@ -19,8 +20,7 @@ func optional(a survey.Ability) bool { return a.Module == "br_netfilter" || a.Na
 
 func (x *examination) checkKernel() []complaint {
 	var out []complaint
-	var major, minor int
-	if _, err := fmt.Sscanf(x.Machine.Release, "%d.%d", &major, &minor); err == nil && (major < 5 || (major == 5 && minor < 6)) {
+	if release.IsKnownBefore(x.Machine.Release, "5.6") {
 		out = append(out, warn("boot Linux 5.6 or later", "kernel %s is older than 5.6: without backports, the nftables backend, policies and dnet run fail", x.Machine.Release))
 	}
 	for _, a := range x.Machine.Abilities {

@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"net/netip"
-	"strings"
 	"sync"
 	"sync/atomic"
-	"unicode"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/plaintext"
 )
 
 // errWithdrawn is the cancellation cause that makes a candidate give up its address. Any other cause leaves the address in
@@ -88,7 +87,8 @@ func (c *candidate) wake() {
 // setStatus updates the snapshot. If the status has changed in a way that matters to other hosts, it queues an update of
 // this host's record in the cluster store.
 func (c *candidate) setStatus(is status) {
-	is.Problem, is.CommandError = oneLine(is.Problem), oneLine(is.CommandError)
+	// Other hosts would refuse this host's whole record for a control character.
+	is.Problem, is.CommandError = plaintext.Sanitize(is.Problem), plaintext.Sanitize(is.CommandError)
 	was := c.status.Load()
 	if *was == is {
 		return
@@ -109,9 +109,4 @@ func (c *candidate) setStatus(is status) {
 	if is.Candidacy != was.Candidacy || is.onSegment != was.onSegment {
 		c.feature.Core.Queue.Add(kindPublish, "")
 	}
-}
-
-// oneLine removes control characters, for which other hosts would refuse this host's whole record.
-func oneLine(text string) string {
-	return strings.Join(strings.FieldsFunc(text, unicode.IsControl), " ")
 }

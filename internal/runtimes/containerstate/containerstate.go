@@ -7,7 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
-	"unicode"
+
+	"github.com/docker/libnetwork/internal/util/plaintext"
 )
 
 const (
@@ -168,15 +169,7 @@ func describeRestarts(count int) string {
 // quote returns untrusted text in double quotes, on one line and without control characters. Of a long text it keeps
 // the end, where both a chain of errors and a program's output name the cause.
 func quote(text string) string {
-	text = strings.Map(func(r rune) rune {
-		if r == '"' {
-			return '\''
-		}
-		if !unicode.IsPrint(r) {
-			return ' '
-		}
-		return r
-	}, text)
+	text = strings.ReplaceAll(plaintext.Sanitize(text), `"`, "'")
 	text = strings.Join(strings.Fields(text), " ")
 	text = regexp.MustCompile(`\b([0-9a-f]{12})[0-9a-f]{52}\b`).ReplaceAllString(text, "$1") // shorten IDs as Docker does
 

@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/docker/go-units"
+
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -97,7 +99,7 @@ func (c *container) endpoints() map[string]endpoint {
 
 // status returns the column STATUS of docker ps.
 func (c *container) status() string {
-	out := "Up " + age(time.Since(c.listing.Started))
+	out := "Up " + units.HumanDuration(time.Since(c.listing.Started))
 	switch {
 	case c.state == statePaused:
 		return out + " (Paused)"
@@ -107,21 +109,6 @@ func (c *container) status() string {
 		return out + " (health: starting)"
 	}
 	return out + " (" + c.health + ")"
-}
-
-func age(d time.Duration) string {
-	const day = 24 * time.Hour
-	switch {
-	case d >= 2*day:
-		return fmt.Sprintf("%d days", d/day)
-	case d >= 2*time.Hour:
-		return fmt.Sprintf("%d hours", d/time.Hour)
-	case d >= 2*time.Minute:
-		return fmt.Sprintf("%d minutes", d/time.Minute)
-	case d >= 2*time.Second:
-		return fmt.Sprintf("%d seconds", d/time.Second)
-	}
-	return "1 second"
 }
 
 // version is the reply to GET /version.

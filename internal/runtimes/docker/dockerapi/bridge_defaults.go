@@ -1,11 +1,8 @@
 package dockerapi
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"strings"
@@ -37,23 +34,6 @@ func commandLine(socket string) (arguments []string, directory string, _ error) 
 
 // ErrNoDaemon is returned if the settings of dockerd cannot be read because no such process is found.
 var ErrNoDaemon = errors.New("find dockerd")
-
-// decodeConfigFile decodes the daemon.json of a dockerd with the given arguments and working directory. A missing or empty
-// file leaves the settings as they are.
-func decodeConfigFile[T any](arguments []string, directory string, settings *T) error {
-	path := ConfigFile(arguments, directory)
-	text, err := os.ReadFile(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-
-	if text = bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff"))); len(text) > 0 {
-		if err := json.Unmarshal(text, settings); err != nil {
-			return fmt.Errorf("%s: %w", path, err)
-		}
-	}
-	return nil
-}
 
 // findDaemon returns the PID of the dockerd that serves a socket, or 0 if this network namespace has no dockerd. If none
 // is seen to have the socket, it returns the first one: only root can see that, and a proxy may serve the socket.

@@ -1,11 +1,21 @@
 package dockerapi
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 )
+
+// inUTF16 encodes ASCII text. unit is the format of one character, which gives the byte order.
+func inUTF16(text, unit string) (encoded string) {
+	for _, r := range text {
+		encoded += fmt.Sprintf(unit, r)
+	}
+
+	return encoded
+}
 
 func TestReadPortSettings(t *testing.T) {
 	for _, test := range []struct{ file, flags, off string }{
@@ -13,6 +23,8 @@ func TestReadPortSettings(t *testing.T) {
 		{file: `{"iptables": true, "ip6tables": null}`},
 		{file: `{"iptables": false}`, off: "iptables"},
 		{file: "\ufeff{\r\n\"ip6tables\": false\r\n}\r\n", off: "ip6tables"},
+		{file: "\xff\xfe" + inUTF16(`{"iptables": false}`, "%c\x00"), off: "iptables"},
+		{file: "\xfe\xff" + inUTF16(`{"ip6tables": false}`, "\x00%c"), off: "ip6tables"},
 		{file: `{"userland-proxy": false, "log-opts": {"iptables": "false"}}`, off: "proxy"},
 		{flags: "--iptables=false --ip6tables=0 --userland-proxy=F", off: "iptables ip6tables proxy"},
 		{flags: "--iptables=false --iptables --userland-proxy-path=false"},

@@ -2,7 +2,6 @@ package dockerapi
 
 import (
 	"cmp"
-	"encoding/json"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -31,9 +30,7 @@ func readSettings(arguments []string, directory string) Settings {
 		DataRoot    string `json:"data-root"`
 		StopTimeout int    `json:"default-stop-timeout"`
 	}{StopTimeout: 10}
-	if text, err := os.ReadFile(ConfigFile(arguments, directory)); err == nil {
-		_ = json.Unmarshal([]byte(strings.TrimPrefix(string(text), "\ufeff")), &file) // dockerd does not load a malformed file either
-	}
+	_ = decodeConfigFile(arguments, directory, &file) // dockerd does not load a malformed file either
 	if seconds, err := strconv.Atoi(FlagValue(arguments, "default-stop-timeout")); err == nil {
 		file.StopTimeout = seconds
 	}
@@ -41,11 +38,6 @@ func readSettings(arguments []string, directory string) Settings {
 		DataRoot:    absolute(cmp.Or(FlagValue(arguments, "data-root"), file.DataRoot, "/var/lib/docker"), directory),
 		StopTimeout: time.Duration(file.StopTimeout) * time.Second,
 	}
-}
-
-// ConfigFile returns the path of daemon.json for a dockerd with the given arguments and working directory.
-func ConfigFile(arguments []string, directory string) string {
-	return absolute(cmp.Or(FlagValue(arguments, "config-file"), "/etc/docker/daemon.json"), directory)
 }
 
 func absolute(path, directory string) string {
