@@ -10,6 +10,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // TestMacvlan: the LAN's server says the subnet and the gateway, and lends containers their addresses. A container has the
@@ -19,32 +20,32 @@ func TestMacvlan(t *testing.T) {
 	l, ctx := newLAN(t), t.Context()
 	s := dnsmasq(t, l.far, "eth0", leaseFile(t), "--no-ping")
 	e := l.open(t)
-	n := must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithDriver("macvlan"), engine.WithOption("parent", "eth0"), engine.WithIPAM("dhcp")))
+	n := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithDriver("macvlan"), engine.WithOption("parent", "eth0"), engine.WithIPAM("dhcp")))
 	if got := n.Subnets4[0]; got.Pool.Prefix.String() != subnet || got.Gateway.Addr().String() != farAddress {
 		t.Errorf("subnet %s with gateway %s", got.Pool.Prefix, got.Gateway)
 	}
 	begin := time.Now()
-	web := must[*engine.Container](t)(e.AddContainer(ctx, "web", engine.WithNetwork(n)))
+	web := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "web", engine.WithNetwork(n)))
 	t.Logf("a container with a lease after %s", time.Since(begin))
-	db := must[*engine.Container](t)(e.AddContainer(ctx, "db", engine.WithNetwork(n)))
+	db := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "db", engine.WithNetwork(n)))
 	address := web.Addresses()[0]
 	if address == db.Addresses()[0] {
 		t.Errorf("both containers have %s", address)
 	}
 	for _, c := range []*engine.Container{web, db} {
-		ok(t, kerneltest.Ping(c.Namespace(), netip.MustParseAddr(farAddress)))
-		ok(t, kerneltest.Ping(l.far, c.Addresses()[0]))
+		fixture.OK(t, kerneltest.Ping(c.Namespace(), netip.MustParseAddr(farAddress)))
+		fixture.OK(t, kerneltest.Ping(l.far, c.Addresses()[0]))
 	}
 	s.await(t, "client provides name: web")
-	ok(t, web.Delete(ctx))
-	ok(t, db.Delete(ctx))
+	fixture.OK(t, web.Delete(ctx))
+	fixture.OK(t, db.Delete(ctx))
 	e.Close()
 	s.await(t, "DHCPRELEASE(eth0) "+address.String())
-	again := must[*engine.Container](t)(l.open(t).AddContainer(ctx, "web", engine.WithNetwork(n)))
+	again := fixture.Must[*engine.Container](t)(l.open(t).AddContainer(ctx, "web", engine.WithNetwork(n)))
 	if got := again.Addresses()[0]; got != address {
 		t.Errorf("the container had %s, and now has %s", address, got)
 	}
-	ok(t, kerneltest.Ping(l.far, address))
+	fixture.OK(t, kerneltest.Ping(l.far, address))
 }
 
 // TestRestart: a container that is deleted and made again has its address without a new search. The server, as Debian ships
@@ -54,10 +55,10 @@ func TestRestart(t *testing.T) {
 	l, ctx := newLAN(t), t.Context()
 	s := dnsmasq(t, l.far, "eth0", leaseFile(t))
 	e := l.open(t)
-	n := must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithDriver("macvlan"), engine.WithOption("parent", "eth0"), engine.WithIPAM("dhcp"), engine.WithSubnet(subnet)))
+	n := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithDriver("macvlan"), engine.WithOption("parent", "eth0"), engine.WithIPAM("dhcp"), engine.WithSubnet(subnet)))
 	add := func() (netip.Addr, time.Duration) {
 		begin := time.Now()
-		c := must[*engine.Container](t)(e.AddContainer(ctx, "web", engine.WithNetwork(n), engine.Replace()))
+		c := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "web", engine.WithNetwork(n), engine.Replace()))
 		return c.Addresses()[0], time.Since(begin)
 	}
 	first, slow := add()
@@ -100,12 +101,12 @@ func TestBridge(t *testing.T) {
 			before := addresses()
 			dnsmasq(t, at, link, leaseFile(t), "--no-ping")
 			e := l.open(t)
-			n := must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithOption("com.docker.network.bridge.name", "virbr0"), engine.WithIPAM("dhcp")))
-			c := must[*engine.Container](t)(e.AddContainer(ctx, "web", engine.WithNetwork(n)))
-			ok(t, kerneltest.Ping(c.Namespace(), netip.MustParseAddr(farAddress)))
-			ok(t, kerneltest.Ping(at, c.Addresses()[0]))
-			ok(t, c.Delete(ctx))
-			ok(t, e.DeleteNetwork(ctx, n))
+			n := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithOption("com.docker.network.bridge.name", "virbr0"), engine.WithIPAM("dhcp")))
+			c := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "web", engine.WithNetwork(n)))
+			fixture.OK(t, kerneltest.Ping(c.Namespace(), netip.MustParseAddr(farAddress)))
+			fixture.OK(t, kerneltest.Ping(at, c.Addresses()[0]))
+			fixture.OK(t, c.Delete(ctx))
+			fixture.OK(t, e.DeleteNetwork(ctx, n))
 			if after := addresses(); after != before {
 				t.Errorf("the bridge was\n%s\nand is\n%s", before, after)
 			}
@@ -123,10 +124,10 @@ func TestMacvlanServerOnHost(t *testing.T) {
 	l.tell(t, "ip", "link", "set", "own0", "up")
 	dnsmasq(t, l.host, "own0", leaseFile(t), "--no-ping")
 	e := l.open(t)
-	n := must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithDriver("macvlan"), engine.WithOption("parent", "eth0"), engine.WithIPAM("dhcp")))
-	c := must[*engine.Container](t)(e.AddContainer(ctx, "web", engine.WithNetwork(n)))
-	ok(t, kerneltest.Ping(c.Namespace(), netip.MustParseAddr("198.51.100.2")))
-	ok(t, kerneltest.Ping(l.far, c.Addresses()[0]))
+	n := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithDriver("macvlan"), engine.WithOption("parent", "eth0"), engine.WithIPAM("dhcp")))
+	c := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "web", engine.WithNetwork(n)))
+	fixture.OK(t, kerneltest.Ping(c.Namespace(), netip.MustParseAddr("198.51.100.2")))
+	fixture.OK(t, kerneltest.Ping(l.far, c.Addresses()[0]))
 }
 
 // TestIPvlan: containers have the MAC address of their parent, and the server tells them by their names.
@@ -135,16 +136,16 @@ func TestIPvlan(t *testing.T) {
 	l, ctx := newLAN(t), t.Context()
 	dnsmasq(t, l.far, "eth0", leaseFile(t), "--no-ping")
 	e := l.open(t)
-	n := must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithDriver("ipvlan"), engine.WithOption("parent", "eth0"), engine.WithIPAM("dhcp")))
+	n := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithDriver("ipvlan"), engine.WithOption("parent", "eth0"), engine.WithIPAM("dhcp")))
 	seen := make(map[netip.Addr]bool)
 	for _, name := range []string{"web", "db", "mail"} {
-		c := must[*engine.Container](t)(e.AddContainer(ctx, name, engine.WithNetwork(n)))
+		c := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, name, engine.WithNetwork(n)))
 		if seen[c.Addresses()[0]] {
 			t.Errorf("%s has the address of another container, %s", name, c.Addresses()[0])
 		}
 		seen[c.Addresses()[0]] = true
-		ok(t, kerneltest.Ping(c.Namespace(), netip.MustParseAddr(farAddress)))
-		ok(t, kerneltest.Ping(l.far, c.Addresses()[0]))
+		fixture.OK(t, kerneltest.Ping(c.Namespace(), netip.MustParseAddr(farAddress)))
+		fixture.OK(t, kerneltest.Ping(l.far, c.Addresses()[0]))
 	}
 }
 
@@ -154,13 +155,13 @@ func TestChosenAddresses(t *testing.T) {
 	l, ctx := newLAN(t), t.Context()
 	e := l.open(t)
 	dnsmasq(t, l.far, "eth0", leaseFile(t), "--no-ping", "--dhcp-host=id:lan/web/"+engine.ShortID(e.ID())+",198.51.100.77")
-	n := must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithDriver("macvlan"), engine.WithOption("parent", "eth0"), engine.WithIPAM("dhcp")))
+	n := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithDriver("macvlan"), engine.WithOption("parent", "eth0"), engine.WithIPAM("dhcp")))
 	for _, test := range []struct{ name, asked, want string }{{"web", "", "198.51.100.77"}, {"db", "198.51.100.88", "198.51.100.88"}} {
 		var chosen []engine.EndpointOption
 		if test.asked != "" {
 			chosen = append(chosen, engine.WithAddress(test.asked))
 		}
-		c := must[*engine.Container](t)(e.AddContainer(ctx, test.name, engine.WithNetwork(n, chosen...)))
+		c := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, test.name, engine.WithNetwork(n, chosen...)))
 		if got := c.Addresses()[0].String(); got != test.want {
 			t.Errorf("%s has %s, want %s", test.name, got, test.want)
 		}
@@ -184,9 +185,9 @@ func TestVLAN(t *testing.T) {
 	if _, err := e.EnsureNetwork(ctx, "lan", options...); !errors.Is(err, engine.NotFound) || !strings.Contains(err.Error(), "or name it, with its gateway") {
 		t.Errorf("a VLAN that is not there yet: %v", err)
 	}
-	n := must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", append(options, engine.WithPool(engine.PoolConfig{
+	n := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", append(options, engine.WithPool(engine.PoolConfig{
 		Pool: netip.MustParsePrefix(subnet), Gateway: netip.MustParseAddr(farAddress),
 	}))...))
-	c := must[*engine.Container](t)(e.AddContainer(ctx, "web", engine.WithNetwork(n)))
-	ok(t, kerneltest.Ping(c.Namespace(), netip.MustParseAddr(farAddress)))
+	c := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "web", engine.WithNetwork(n)))
+	fixture.OK(t, kerneltest.Ping(c.Namespace(), netip.MustParseAddr(farAddress)))
 }

@@ -15,27 +15,10 @@ import (
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 func TestMain(m *testing.M) { kerneltest.Main(m) }
-
-func must[T any](t testing.TB) func(T, error) T {
-	t.Helper()
-	return func(value T, err error) T {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return value
-	}
-}
-
-func ok(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // lan is a host whose link eth0 leads to a machine with a DHCP server, in which it is eth0 too.
 type lan struct {
@@ -64,15 +47,15 @@ func newLAN(t testing.TB) *lan {
 // apply does on the machines what another program would.
 func (l *lan) apply(t testing.TB, parts ...netstate.Part) {
 	t.Helper()
-	host := must[kernel.Host](t)(kernel.Open(kernel.Options{HostNamespace: l.host, Instance: "lan"}))
+	host := fixture.Must[kernel.Host](t)(kernel.Open(kernel.Options{HostNamespace: l.host, Instance: "lan"}))
 	defer host.Close() //nolint:errcheck // nothing is open any more
-	ok(t, host.Apply(context.Background(), netstate.Diff(nil, parts)))
+	fixture.OK(t, host.Apply(context.Background(), netstate.Diff(nil, parts)))
 }
 
 // open returns an engine on the host, as it was left by the one before.
 func (l *lan) open(t testing.TB) *engine.Engine {
 	t.Helper()
-	e := must[*engine.Engine](t)(engine.Open(t.Context(), engine.Config{
+	e := fixture.Must[*engine.Engine](t)(engine.Open(t.Context(), engine.Config{
 		DataDir: l.data, ExecRoot: l.run, HostNamespace: l.host, Log: slog.New(slog.NewTextHandler(l.log, nil)),
 	}))
 	t.Cleanup(func() {
@@ -82,7 +65,7 @@ func (l *lan) open(t testing.TB) *engine.Engine {
 		}
 		for _, c := range e.Containers() { // none if another engine has taken over
 			if e.Context().Err() == nil {
-				ok(t, c.Delete(context.Background()))
+				fixture.OK(t, c.Delete(context.Background()))
 			}
 		}
 	})
@@ -117,7 +100,7 @@ func start(t testing.TB, namespace, ready, name string, arguments ...string) *se
 	s := &server{Log: new(kerneltest.Log)}
 	command := exec.Command(name, arguments...)
 	command.Stdout, command.Stderr = s.File(t), s.File(t)
-	ok(t, kerneltest.Do(namespace, command.Start))
+	fixture.OK(t, kerneltest.Do(namespace, command.Start))
 	stopped := false
 	s.stop = func() {
 		if !stopped {

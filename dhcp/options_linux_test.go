@@ -8,6 +8,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // The server first offers an address that is in use. The lease has a route and an MTU.
@@ -31,17 +32,17 @@ func TestConflictRoutesAndMTU(t *testing.T) {
 			s := dnsmasq(t, l.far, "eth0", leaseFile(t), "--no-ping", "--dhcp-host=web,"+used, "--dhcp-option=option:router,198.51.100.254",
 				"--dhcp-option=option:classless-static-route,203.0.113.0/24,"+farAddress, "--dhcp-option=option:mtu,1400")
 			e := l.open(t)
-			n := must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithDriver(driver), link, engine.WithIPAM("dhcp")))
-			c := must[*engine.Container](t)(e.AddContainer(ctx, "web", engine.WithNetwork(n)))
+			n := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithDriver(driver), link, engine.WithIPAM("dhcp")))
+			c := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "web", engine.WithNetwork(n)))
 			s.await(t, "DHCPDECLINE")
 			if c.Addresses()[0].String() == used {
 				t.Errorf("the container has %s, too", used)
 			}
-			ok(t, kerneltest.Ping(c.Namespace(), netip.MustParseAddr(behind)))
+			fixture.OK(t, kerneltest.Ping(c.Namespace(), netip.MustParseAddr(behind)))
 			if shown := inside(t, c.Namespace(), "ip", "link", "show", "eth0"); !strings.Contains(shown, "mtu 1400") {
 				t.Errorf("the interface is %s", shown)
 			}
-			if differences := must[[]engine.Difference](t)(e.Repair(ctx, engine.RepairOptions{DryRun: true})); len(differences) > 0 {
+			if differences := fixture.Must[[]engine.Difference](t)(e.Repair(ctx, engine.RepairOptions{DryRun: true})); len(differences) > 0 {
 				t.Errorf("the kernel differs from the records: %v", differences)
 			}
 		})

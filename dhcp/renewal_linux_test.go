@@ -12,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // udhcpd serves a range of the LAN at the far machine's link, for so many seconds at a time.
@@ -19,7 +20,7 @@ func udhcpd(t testing.TB, l *lan, first, last string, seconds int) *server {
 	t.Helper()
 	folder := t.TempDir()
 	file := filepath.Join(folder, "udhcpd.conf")
-	ok(t, os.WriteFile(file, fmt.Appendf(nil, "start %s\nend %s\ninterface eth0\nlease_file %s/leases\npidfile %[3]s/pid\nmin_lease 1\noption subnet 255.255.255.0\noption router %s\noption lease %d\n",
+	fixture.OK(t, os.WriteFile(file, fmt.Appendf(nil, "start %s\nend %s\ninterface eth0\nlease_file %s/leases\npidfile %[3]s/pid\nmin_lease 1\noption subnet 255.255.255.0\noption router %s\noption lease %d\n",
 		first, last, folder, farAddress, seconds), 0o600))
 	return start(t, l.far, "started", "busybox", "udhcpd", "-f", file)
 }
@@ -27,11 +28,12 @@ func udhcpd(t testing.TB, l *lan, first, last string, seconds int) *server {
 func eventually(t testing.TB, what string, is func() bool) {
 	t.Helper()
 	limit := 3 * kerneltest.Limit // routers announce themselves when they like
-	for end := time.Now().Add(limit); !is(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%s: not after %s", what, limit)
+	for range kerneltest.Poll(limit) {
+		if is() {
+			return
 		}
 	}
+	t.Fatalf("%s: not after %s", what, limit)
 }
 
 // TestRenewal: a lease is prolonged while a container has it, also by the engine after this one. If the server gives the
@@ -41,8 +43,8 @@ func TestRenewal(t *testing.T) {
 	l, ctx := newLAN(t), t.Context()
 	s := udhcpd(t, l, "198.51.100.50", "198.51.100.60", 4)
 	e := l.open(t)
-	n := must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithDriver("macvlan"), engine.WithOption("parent", "eth0"), engine.WithIPAM("dhcp")))
-	c := must[*engine.Container](t)(e.AddContainer(ctx, "web", engine.WithNetwork(n)))
+	n := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithDriver("macvlan"), engine.WithOption("parent", "eth0"), engine.WithIPAM("dhcp")))
+	c := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "web", engine.WithNetwork(n)))
 	first := c.Endpoints()[0]
 	renewed := func(e *engine.Engine, was *engine.Endpoint) *engine.Endpoint {
 		t.Helper()
@@ -60,9 +62,9 @@ func TestRenewal(t *testing.T) {
 	s.stop()
 	udhcpd(t, l, "198.51.100.70", "198.51.100.80", 4)
 	eventually(t, "another address", func() bool { return e.View().Endpoint(first.ID).IPv4 != first.IPv4 })
-	c = must[*engine.Container](t)(e.Container("web"))
-	ok(t, kerneltest.Ping(l.far, c.Addresses()[0]))
-	ok(t, kerneltest.Ping(c.Namespace(), netip.MustParseAddr(farAddress)))
+	c = fixture.Must[*engine.Container](t)(e.Container("web"))
+	fixture.OK(t, kerneltest.Ping(l.far, c.Addresses()[0]))
+	fixture.OK(t, kerneltest.Ping(c.Namespace(), netip.MustParseAddr(farAddress)))
 	if kerneltest.PingWithin(l.far, first.IPv4.Addr(), 500*time.Millisecond) == nil {
 		t.Errorf("the container still has %s", first.IPv4)
 	}
@@ -84,8 +86,8 @@ func TestPublishedPortFollows(t *testing.T) {
 	l.tell(t, "ip", "link", "set", "eth0", "master", "br0")
 	s := udhcpd(t, l, "198.51.100.50", "198.51.100.60", 4)
 	e := l.open(t)
-	n := must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithOption("com.docker.network.bridge.name", "br0"), engine.WithIPAM("dhcp")))
-	c := must[*engine.Container](t)(e.AddContainer(ctx, "web", engine.WithNetwork(n), engine.Publish("8080:80")))
+	n := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithOption("com.docker.network.bridge.name", "br0"), engine.WithIPAM("dhcp")))
+	c := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "web", engine.WithNetwork(n), engine.Publish("8080:80")))
 	kerneltest.Serve(t, c.Namespace(), "web", 80)
 	ask := func() {
 		t.Helper()

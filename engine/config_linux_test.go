@@ -12,6 +12,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // openWith opens an engine on a host of its own.
@@ -37,7 +38,7 @@ func openOn(t *testing.T, host string, config engine.Config) (*engine.Engine, er
 	t.Cleanup(func() {
 		defer e.Close()
 		for _, c := range e.Containers() {
-			ok(t, c.Delete(context.Background()))
+			fixture.OK(t, c.Delete(context.Background()))
 		}
 	})
 	return e, nil
@@ -67,11 +68,11 @@ func TestEachSettingAlone(t *testing.T) {
 					t.Log("refused:", err)
 					return
 				}
-				ok(t, err)
+				fixture.OK(t, err)
 
-				web := must[*engine.Network](t)(e.EnsureNetwork(t.Context(), "web"))
-				app := must[*engine.Container](t)(e.AddContainer(t.Context(), "app", engine.WithNetwork(web)))
-				ok(t, kerneltest.Ping(app.Namespace(), web.Subnets4[0].Gateway.Addr()))
+				web := fixture.Must[*engine.Network](t)(e.EnsureNetwork(t.Context(), "web"))
+				app := fixture.Must[*engine.Container](t)(e.AddContainer(t.Context(), "app", engine.WithNetwork(web)))
+				fixture.OK(t, kerneltest.Ping(app.Namespace(), web.Subnets4[0].Gateway.Addr()))
 			})
 		}
 	}
@@ -89,20 +90,20 @@ func TestReplacedContainerIsAnnounced(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			ctx := t.Context()
-			e := must[*engine.Engine](t)(openWith(t, c.config))
-			web := must[*engine.Network](t)(e.EnsureNetwork(ctx, "web"))
-			app := must[*engine.Container](t)(e.AddContainer(ctx, "app", engine.WithNetwork(web)))
-			db := must[*engine.Container](t)(e.AddContainer(ctx, "db", engine.WithNetwork(web)))
+			e := fixture.Must[*engine.Engine](t)(openWith(t, c.config))
+			web := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "web"))
+			app := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "app", engine.WithNetwork(web)))
+			db := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "db", engine.WithNetwork(web)))
 			address := db.Addresses()[0]
-			ok(t, kerneltest.Ping(app.Namespace(), address))
+			fixture.OK(t, kerneltest.Ping(app.Namespace(), address))
 
-			db = must[*engine.Container](t)(e.AddContainer(ctx, "db", engine.WithNetwork(web), engine.Replace()))
-			cached := must[[]byte](t)(outputIn(app.Namespace(), "ip", "neighbour", "show", address.String()))
+			db = fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "db", engine.WithNetwork(web), engine.Replace()))
+			cached := fixture.Must[[]byte](t)(outputIn(app.Namespace(), "ip", "neighbour", "show", address.String()))
 			if mac := db.Endpoints()[0].MAC.String(); strings.Contains(string(cached), mac) != c.announced {
 				t.Fatalf("the new container has %s, and its neighbour has cached %q", mac, cached)
 			}
 			if c.announced {
-				ok(t, kerneltest.Ping(app.Namespace(), address))
+				fixture.OK(t, kerneltest.Ping(app.Namespace(), address))
 			}
 		})
 	}
@@ -113,14 +114,14 @@ func TestReplacedContainerIsAnnounced(t *testing.T) {
 func TestBridgeRunsWhenItsFirstContainerIsAdded(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	host := kerneltest.NewNamespace(t)
-	e := must[*engine.Engine](t)(openOn(t, host, engine.Config{}))
+	e := fixture.Must[*engine.Engine](t)(openOn(t, host, engine.Config{}))
 
 	for i := range 10 {
 		name := fmt.Sprint("web", i)
-		web := must[*engine.Network](t)(e.EnsureNetwork(t.Context(), name, engine.WithOption("com.docker.network.bridge.name", name)))
-		must[*engine.Container](t)(e.AddContainer(t.Context(), name, engine.WithNetwork(web)))
+		web := fixture.Must[*engine.Network](t)(e.EnsureNetwork(t.Context(), name, engine.WithOption("com.docker.network.bridge.name", name)))
+		fixture.Must[*engine.Container](t)(e.AddContainer(t.Context(), name, engine.WithNetwork(web)))
 
-		ok(t, kerneltest.Do(host, func() error {
+		fixture.OK(t, kerneltest.Do(host, func() error {
 			bridge, err := net.InterfaceByName(name) // a dump, which does not make the kernel finish that work
 			if err == nil && bridge.Flags&net.FlagRunning == 0 {
 				return fmt.Errorf("the bridge %s is %v", name, bridge.Flags)

@@ -15,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 const lowestLimit = 100
@@ -29,7 +30,7 @@ func newLimitedLab(t *testing.T) *fastLab {
 }
 
 func (l *fastLab) limitDrops() (packets uint64) {
-	for _, d := range must[netstate.ConnectionLimit](l.T)(l.Inside().ConnectionLimit(l.T.Context())).Drops {
+	for _, d := range fixture.Must[netstate.ConnectionLimit](l.T)(l.Inside().ConnectionLimit(l.T.Context())).Drops {
 		packets += d.Packets
 	}
 	return packets
@@ -38,12 +39,12 @@ func (l *fastLab) limitDrops() (packets uint64) {
 // Conntrack never sees a connection on the fast path end, whether it is closed or refused.
 func TestClosedConnectionsOnTheFastPathDoNotCount(t *testing.T) {
 	l := newLimitedLab(t)
-	must[*engine.Endpoint](t)(l.Inside().CreateEndpoint(t.Context(), engine.Endpoint{Name: "web", NetworkID: l.network.ID, Balanced: true}))
-	backend := must[*engine.Container](t)(l.AddContainer(t.Context(), "web1", engine.WithNetwork(l.network, engine.WithService("web"))))
+	fixture.Must[*engine.Endpoint](t)(l.Inside().CreateEndpoint(t.Context(), engine.Endpoint{Name: "web", NetworkID: l.network.ID, Balanced: true}))
+	backend := fixture.Must[*engine.Container](t)(l.AddContainer(t.Context(), "web1", engine.WithNetwork(l.network, engine.WithService("web"))))
 	kerneltest.Serve(t, backend.Namespace(), "web1", 80)
-	ok(t, l.Inside().WaitIdle(t.Context()))
+	fixture.OK(t, l.Inside().WaitIdle(t.Context()))
 	client := l.all["a"]
-	vip := must[engine.Resolution](t)(l.Resolve(client.Sandbox().ID, "web")).Addresses[0]
+	vip := fixture.Must[engine.Resolution](t)(l.Resolve(client.Sandbox().ID, "web")).Addresses[0]
 	for _, address := range append(backend.Addresses(), vip) {
 		for i := range 2 * lowestLimit {
 			_, open := kerneltest.Ask(client.Namespace(), "tcp", netip.AddrPortFrom(address, 80).String(), kerneltest.Limit)
@@ -53,18 +54,18 @@ func TestClosedConnectionsOnTheFastPathDoNotCount(t *testing.T) {
 			}
 		}
 	}
-	tracked := must[map[netip.Addr]int](t)(l.Inside().Tracked(t.Context(), 0))[client.Addresses()[0]]
+	tracked := fixture.Must[map[netip.Addr]int](t)(l.Inside().Tracked(t.Context(), 0))[client.Addresses()[0]]
 	if drops := l.limitDrops(); drops > 0 || tracked > lowestLimit/10 {
 		t.Errorf("the limit has dropped %d packets, and %d connections are reported", drops, tracked)
 	}
-	l.await("the entries have left the conntrack table", func() bool { return !strings.Contains(l.host("conntrack --dump --proto tcp"), "dport=80 ") })
+	kerneltest.Await(l, "the entries have left the conntrack table", func() bool { return !strings.Contains(l.host("conntrack --dump --proto tcp"), "dport=80 ") })
 }
 
 func TestDatagramsLeaveRoomForTCP(t *testing.T) {
 	l := newLimitedLab(t)
 	l.restart(true)
 	client, server := l.all["a"], l.all["b"]
-	ok(t, kerneltest.Do(client.Namespace(), func() error {
+	fixture.OK(t, kerneltest.Do(client.Namespace(), func() error {
 		conn, err := net.ListenUDP("udp4", nil)
 		for port := uint16(1000); err == nil && port < 1000+3*lowestLimit; port++ {
 			_, err = conn.WriteToUDPAddrPort(nil, netip.AddrPortFrom(server.Addresses()[0], port))
@@ -76,7 +77,7 @@ func TestDatagramsLeaveRoomForTCP(t *testing.T) {
 		t.Fatal("the datagrams have not reached the limit")
 	}
 	kerneltest.Serve(t, server.Namespace(), "b", 7000)
-	ok(t, kerneltest.Do(client.Namespace(), func() error {
+	fixture.OK(t, kerneltest.Do(client.Namespace(), func() error {
 		for range lowestLimit / 10 {
 			conn, err := net.DialTimeout("tcp", netip.AddrPortFrom(server.Addresses()[0], 7000).String(), kerneltest.Limit)
 			if err != nil {
@@ -95,24 +96,24 @@ func TestDatagramsLeaveRoomForTCP(t *testing.T) {
 func TestFastPathOfAnEarlierReleaseIsUpgraded(t *testing.T) {
 	l := newFastLab(t)
 	tcp, _ := l.connect(7000)
-	block := must[int](t)(strconv.Atoi(regexp.MustCompile(`ingress_block (\d+)`).FindStringSubmatch(l.host("tc qdisc"))[1]))
+	block := fixture.Must[int](t)(strconv.Atoi(regexp.MustCompile(`ingress_block (\d+)`).FindStringSubmatch(l.host("tc qdisc"))[1]))
 	filter := func() string { return l.host("tc filter show block %d", block) }
 	l.Close()
-	ok(t, kerneltest.Do(l.config.HostNamespace, func() error {
+	fixture.OK(t, kerneltest.Do(l.config.HostNamespace, func() error {
 		conn, err := rtnl.Dial()
 		if err != nil {
 			return err
 		}
-		other := must[*fastpath.Table](t)(fastpath.New())
+		other := fixture.Must[*fastpath.Table](t)(fastpath.New())
 		defer other.Close()
-		program := must[fastpath.Program](t)(other.Forwarder(nil))
+		program := fixture.Must[fastpath.Program](t)(other.Forwarder(nil))
 		ingress, egress, earlier := uint32(block), uint32(block-1), fastpath.Versions()[1]
-		own := must[*fastpath.Table](t)(fastpath.Open(must[uint32](t)(conn.Program(t.Context(), egress, fastpath.Version))))
+		own := fixture.Must[*fastpath.Table](t)(fastpath.Open(fixture.Must[uint32](t)(conn.Program(t.Context(), egress, fastpath.Version))))
 		defer own.Close()
 		return errors.Join(conn.Execute(t.Context(), rtnl.SetProgram(ingress, program.FD, earlier), rtnl.SetProgram(egress, own.Learner().FD, earlier)), conn.Close())
 	}))
 	l.config.Transient = true // it repairs nothing, like the CNI plugin
-	l.Engine = must[*engine.Engine](t)(engine.Open(t.Context(), l.config))
+	l.Engine = fixture.Must[*engine.Engine](t)(engine.Open(t.Context(), l.config))
 	if found := l.differences(true); strings.Contains(found, "fast path") || !strings.Contains(filter(), fastpath.Version) {
 		t.Errorf("a repair finds %s, and the filter is\n%s", found, filter())
 	}

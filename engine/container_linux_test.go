@@ -13,29 +13,12 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
-
-func must[T any](t testing.TB) func(T, error) T {
-	t.Helper()
-	return func(value T, err error) T {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return value
-	}
-}
-
-func ok(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func openEngine(t *testing.T) *engine.Engine {
 	t.Helper()
-	return must[*engine.Engine](t)(openWith(t, engine.Config{}))
+	return fixture.Must[*engine.Engine](t)(openWith(t, engine.Config{}))
 }
 
 func TestEnsureNetwork(t *testing.T) {
@@ -43,7 +26,7 @@ func TestEnsureNetwork(t *testing.T) {
 	ensure := func(options ...engine.NetworkOption) (*engine.Network, error) {
 		return e.EnsureNetwork(ctx, "web", options...)
 	}
-	made := must[*engine.Network](t)(ensure(engine.WithSubnet("10.88.0.0/24"), engine.WithLabel("who", "me")))
+	made := fixture.Must[*engine.Network](t)(ensure(engine.WithSubnet("10.88.0.0/24"), engine.WithLabel("who", "me")))
 	for name, options := range map[string][]engine.NetworkOption{
 		"nothing asked": nil,
 		"the same":      {engine.WithSubnet("10.88.0.0/24"), engine.WithDriver("bridge")},
@@ -100,9 +83,9 @@ func TestEnsureNetworkAtOnce(t *testing.T) {
 
 func TestContainerInSeveralNetworks(t *testing.T) {
 	e, ctx := openEngine(t), t.Context()
-	front := must[*engine.Network](t)(e.EnsureNetwork(ctx, "front", engine.WithSubnet("10.88.0.0/24"), engine.WithSubnet("fd00:88::/64")))
-	back := must[*engine.Network](t)(e.EnsureNetwork(ctx, "back", engine.WithSubnet("10.89.0.0/24"), engine.WithInternal()))
-	c := must[*engine.Container](t)(e.AddContainer(ctx, "www",
+	front := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "front", engine.WithSubnet("10.88.0.0/24"), engine.WithSubnet("fd00:88::/64")))
+	back := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "back", engine.WithSubnet("10.89.0.0/24"), engine.WithInternal()))
+	c := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "www",
 		engine.WithNetwork(front, engine.WithAddress("10.88.0.9"), engine.WithAddress("fd00:88::9")), engine.WithNetwork(back, engine.WithAlias("db")),
 		engine.Publish("80", "53:53/udp"), engine.WithHostname("inside")))
 	if got := c.Addresses(); len(got) != 3 || got[1].String() != "10.88.0.9" || got[2].String() != "fd00:88::9" {
@@ -111,14 +94,14 @@ func TestContainerInSeveralNetworks(t *testing.T) {
 	if ports := c.Ports(); len(ports) != 4 || ports[0].HostPort == 0 || ports[2].Protocol != engine.UDP || ports[2].HostPort != 53 {
 		t.Errorf("ports %+v", ports)
 	}
-	if found := must[*engine.Container](t)(e.Container("www")); found.Namespace() != c.Namespace() || found.ID() != "www" {
+	if found := fixture.Must[*engine.Container](t)(e.Container("www")); found.Namespace() != c.Namespace() || found.ID() != "www" {
 		t.Errorf("found %s at %s", found.ID(), found.Namespace())
 	}
-	ok(t, c.Disconnect(ctx, back))
+	fixture.OK(t, c.Disconnect(ctx, back))
 	if err := c.Disconnect(ctx, back); !errors.Is(err, engine.NotFound) {
 		t.Errorf("got %v", err)
 	}
-	ok(t, c.Connect(ctx, back, engine.WithAddress("10.89.0.9")))
+	fixture.OK(t, c.Connect(ctx, back, engine.WithAddress("10.89.0.9")))
 	if got := c.Addresses(); len(got) != 3 || got[0].String() != "10.89.0.9" {
 		t.Errorf("addresses %v", got)
 	}
@@ -126,7 +109,7 @@ func TestContainerInSeveralNetworks(t *testing.T) {
 		t.Errorf("got %v, want that it is there", err)
 	}
 	// An interface does not take the place of another one.
-	third := must[*engine.Network](t)(e.EnsureNetwork(ctx, "third"))
+	third := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "third"))
 	same := func(draft *engine.Endpoint) error {
 		return draft.SetOption("com.docker.network.endpoint.ifname", c.Endpoints()[0].Interface)
 	}
@@ -140,12 +123,12 @@ func TestContainerInSeveralNetworks(t *testing.T) {
 	if _, err := e.Container("other"); !errors.Is(err, engine.NotFound) {
 		t.Errorf("got %v", err)
 	}
-	again := must[*engine.Container](t)(e.AddContainer(ctx, "www", engine.Replace(), engine.WithNetwork(front, engine.WithAddress("10.88.0.9")), engine.Publish("53:53/udp")))
+	again := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "www", engine.Replace(), engine.WithNetwork(front, engine.WithAddress("10.88.0.9")), engine.Publish("53:53/udp")))
 	if len(c.Addresses()) != 0 || len(again.Addresses()) != 2 {
 		t.Errorf("the replaced one has %v, the new one %v", c.Addresses(), again.Addresses())
 	}
 	c = again
-	ok(t, c.Delete(ctx))
+	fixture.OK(t, c.Delete(ctx))
 	if len(c.Addresses()) != 0 {
 		t.Errorf("has %v after the end", c.Addresses())
 	}
@@ -157,25 +140,25 @@ func TestContainerInSeveralNetworks(t *testing.T) {
 // TestCommand: a program sees the container's network, hosts, resolv.conf and host name, and is used as one of os/exec.
 func TestCommand(t *testing.T) {
 	e, ctx := openEngine(t), t.Context()
-	network := must[*engine.Network](t)(e.EnsureNetwork(ctx, "web", engine.WithSubnet("10.88.0.0/24")))
-	c := must[*engine.Container](t)(e.AddContainer(ctx, "www", engine.WithNetwork(network), engine.WithHostname("inside"), engine.WithHost("far", "192.0.2.7")))
-	before := must[[]byte](t)(os.ReadFile("/etc/resolv.conf"))
-	out := must[[]byte](t)(c.Command(ctx, "sh", "-c", "uname -n; getent hosts far; ip -o -4 address show eth0; cat /etc/resolv.conf").Output())
+	network := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "web", engine.WithSubnet("10.88.0.0/24")))
+	c := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "www", engine.WithNetwork(network), engine.WithHostname("inside"), engine.WithHost("far", "192.0.2.7")))
+	before := fixture.Must[[]byte](t)(os.ReadFile("/etc/resolv.conf"))
+	out := fixture.Must[[]byte](t)(c.Command(ctx, "sh", "-c", "uname -n; getent hosts far; ip -o -4 address show eth0; cat /etc/resolv.conf").Output())
 	for _, want := range []string{"inside\n", "192.0.2.7", "10.88.0.2/24", "nameserver 127.0.0.11"} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("no %q in:\n%s", want, out)
 		}
 	}
-	if !bytes.Equal(before, must[[]byte](t)(os.ReadFile("/etc/resolv.conf"))) {
+	if !bytes.Equal(before, fixture.Must[[]byte](t)(os.ReadFile("/etc/resolv.conf"))) {
 		t.Error("the host's file has been changed")
 	}
 	cat := c.Command(ctx, "cat")
 	cat.Dir, cat.Env = "/", []string{"A=b"}
-	in, echo := must[io.WriteCloser](t)(cat.StdinPipe()), new(strings.Builder)
+	in, echo := fixture.Must[io.WriteCloser](t)(cat.StdinPipe()), new(strings.Builder)
 	cat.Stdout = echo
-	ok(t, cat.Start())
+	fixture.OK(t, cat.Start())
 	_, err := io.WriteString(in, "to and fro")
-	ok(t, errors.Join(err, in.Close(), cat.Wait()))
+	fixture.OK(t, errors.Join(err, in.Close(), cat.Wait()))
 	if echo.String() != "to and fro" {
 		t.Errorf("got %q", echo)
 	}
@@ -189,11 +172,11 @@ func TestCommand(t *testing.T) {
 	if err := c.Command(ctx, "/nowhere/program").Run(); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("got %v", err)
 	}
-	awaited := must[*engine.Container](t)(e.AddContainer(ctx, "awaited", engine.AwaitNamespace(), engine.WithNetwork(network)))
+	awaited := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "awaited", engine.AwaitNamespace(), engine.WithNetwork(network)))
 	if err := awaited.Command(ctx, "true").Run(); !errors.Is(err, engine.Forbidden) {
 		t.Errorf("got %v, want that there is no namespace yet", err)
 	}
-	ok(t, awaited.SetNamespace(ctx, kerneltest.NewNamespace(t)))
+	fixture.OK(t, awaited.SetNamespace(ctx, kerneltest.NewNamespace(t)))
 	if out, err := awaited.Command(ctx, "ip", "-o", "address", "show", "eth0").Output(); err != nil || !strings.Contains(string(out), "10.88.0.3/24") {
 		t.Errorf("got %s, %v", out, err)
 	}
@@ -205,11 +188,11 @@ func TestCommand(t *testing.T) {
 // TestCommandOutlivesItsThread: a program that is to die with its parent lives as long as the process, not the thread
 // that started it.
 func TestCommandOutlivesItsThread(t *testing.T) {
-	c := must[*engine.Container](t)(openEngine(t).AddContainer(t.Context(), "www"))
+	c := fixture.Must[*engine.Container](t)(openEngine(t).AddContainer(t.Context(), "www"))
 	sleep := c.Command(t.Context(), "sleep", "0.3")
 	sleep.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	start := time.Now()
-	ok(t, sleep.Run())
+	fixture.OK(t, sleep.Run())
 	if took := time.Since(start); took < 300*time.Millisecond {
 		t.Errorf("ended after %s", took)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // BenchmarkGuardFastPathAttach attaches and detaches containers on two hosts in turns, one of them without the fast path.
@@ -19,20 +20,20 @@ func BenchmarkGuardFastPathAttach(b *testing.B) {
 	ctx := b.Context()
 	var cycles [2]func(name string) (attach, detach time.Duration)
 	for i := range cycles {
-		e := must[*engine.Engine](b)(engine.Open(ctx, engine.Config{
+		e := fixture.Must[*engine.Engine](b)(engine.Open(ctx, engine.Config{
 			DataDir: b.TempDir(), ExecRoot: b.TempDir(), HostNamespace: kerneltest.NewNamespace(b), DisableFastPath: i == 0, Log: slog.New(slog.DiscardHandler),
 		})).Inside()
 		defer e.Close()
-		n := must[*engine.Network](b)(e.EnsureNetwork(ctx, "web"))
+		n := fixture.Must[*engine.Network](b)(e.EnsureNetwork(ctx, "web"))
 		cycles[i] = func(name string) (attach, detach time.Duration) {
 			time.Sleep(30 * time.Millisecond) // for what the last one left to the background
 			start := time.Now()
 			sb, _, err := e.Attach(ctx, engine.Sandbox{ContainerID: name}, engine.Endpoint{NetworkID: n.ID})
 			attach = time.Since(start)
-			ok(b, err)
+			fixture.OK(b, err)
 			time.Sleep(10 * time.Millisecond)
 			start = time.Now()
-			ok(b, e.DeleteSandbox(ctx, sb))
+			fixture.OK(b, e.DeleteSandbox(ctx, sb))
 			return attach, time.Since(start)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // gatewayLab is a fastLab on a LAN. Its container "web" publishes the ports 7000 to 7009.
@@ -37,7 +38,7 @@ func newGatewayLab(t *testing.T, options ...engine.NetworkOption) *gatewayLab {
 	lan := kerneltest.NewLan(t)
 	l := &gatewayLab{newFastLabOn(t, lan.Host, options...), lan, 6999}
 	l.run(lan.Host, "nft", watchingGateway)
-	l.all["web"] = must[*engine.Container](t)(l.AddContainer(t.Context(), "web",
+	l.all["web"] = fixture.Must[*engine.Container](t)(l.AddContainer(t.Context(), "web",
 		engine.WithNetwork(l.network, engine.WithEndpointLabel("app", "web")), engine.Publish("7000-7009:7000-7009", "7000-7009:7000-7009/udp")))
 	return l
 }
@@ -64,7 +65,7 @@ func (l *gatewayLab) outbound() (tcp, udp []net.Conn) {
 func (l *gatewayLab) counters() (out [3]int) {
 	text := l.run(l.Host, "nft", "list table bridge gateway") + l.run(l.Host, "nft", "list table inet gateway")
 	for i, found := range regexp.MustCompile(`packets (\d+)`).FindAllStringSubmatch(text, -1) {
-		out[i] = must[int](l.T)(strconv.Atoi(found[1]))
+		out[i] = fixture.Must[int](l.T)(strconv.Atoi(found[1]))
 	}
 	return out
 }
@@ -129,10 +130,10 @@ func TestGatewayPathOfIsolatedPorts(t *testing.T) {
 	a, b := kerneltest.NewTap(t, l.all["a"].Namespace(), "eth0"), kerneltest.NewTap(t, l.all["b"].Namespace(), "eth0")
 	for family, own := range l.all["a"].Addresses() {
 		other := l.all["b"].Addresses()[family]
-		ok(t, kerneltest.Ping(l.Host, other))
+		fixture.OK(t, kerneltest.Ping(l.Host, other))
 		segment := kerneltest.Segment(netip.AddrPortFrom(own, 4000), netip.AddrPortFrom(other, 80), 1, 1, flagACK, "between isolated ports")
 		a.Send(kerneltest.Frame(b.MAC, a.MAC, segment), kerneltest.Frame(gateway.MAC, a.MAC, segment))
-		ok(t, kerneltest.Ping(l.Host, other))
+		fixture.OK(t, kerneltest.Ping(l.Host, other))
 	}
 	if b.Saw("between isolated ports") {
 		t.Error("a segment has reached another container")
@@ -148,7 +149,7 @@ func TestGatewayPathWithHairpinNAT(t *testing.T) {
 			tcp, udp := l.published(l.all[client].Namespace())
 			l.wantSkips(fmt.Sprintf("from %s, br_netfilter %d", client, filtered), true, true, tcp...)
 			for _, conn := range slices.Repeat(udp, 3) {
-				ok(t, echo(conn, kerneltest.Limit))
+				fixture.OK(t, echo(conn, kerneltest.Limit))
 			}
 		}
 	}
@@ -174,7 +175,7 @@ func TestGatewayPathObeysPolicies(t *testing.T) {
 	l.wantSkips("under a policy", true, true, slices.Concat(tcp, outTCP)...)
 	l.wantSkips("under a policy", false, false, outUDP...)
 
-	ok(t, l.CreatePolicy(t.Context(), l.network, must[engine.Policy](t)(engine.NewEgressPolicy("out", "app=web", "app=a"))))
+	fixture.OK(t, l.CreatePolicy(t.Context(), l.network, fixture.Must[engine.Policy](t)(engine.NewEgressPolicy("out", "app=web", "app=a"))))
 	l.wantSkips("under an egress policy", false, false, tcp...)
 }
 
@@ -188,9 +189,9 @@ func TestGatewayPathObeysTheOperator(t *testing.T) {
 		texts := make([]string, 5)
 		for i := range texts {
 			texts[i] = fmt.Sprint("datagram ", family, i)
-			must[int](t)(conn.Write([]byte(texts[i])))
+			fixture.Must[int](t)(conn.Write([]byte(texts[i])))
 		}
-		ok(t, echo(conn, kerneltest.Limit))
+		fixture.OK(t, echo(conn, kerneltest.Limit))
 		if dropped := slices.DeleteFunc(texts, outside.Saw); len(dropped) != 3 {
 			t.Errorf("to %s, a rule that drops three of five dropped %q", conn.RemoteAddr(), dropped)
 		}
@@ -198,8 +199,8 @@ func TestGatewayPathObeysTheOperator(t *testing.T) {
 
 	_, bridge := l.port("web")
 	l.host("tc qdisc add dev %s root pfifo limit 100", bridge)
-	l.await("the fast path has noticed the bridge's qdisc", func() bool {
-		found := must[map[string]netstate.FastPath](t)(l.Inside().FastPaths(t.Context()))[bridge]
+	kerneltest.Await(l, "the fast path has noticed the bridge's qdisc", func() bool {
+		found := fixture.Must[map[string]netstate.FastPath](t)(l.Inside().FastPaths(t.Context()))[bridge]
 		return !found.Direct && !found.MAC.IsZero()
 	})
 	l.wantSkips("with a qdisc on the bridge", true, false, tcp...)

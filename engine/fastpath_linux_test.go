@@ -15,6 +15,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // fastLab is a host whose operator counts what bridges forward, and drops what conntrack finds invalid, as firewalld does.
@@ -35,11 +36,11 @@ func newFastLab(t *testing.T) *fastLab {
 func newFastLabOn(t *testing.T, host string, options ...engine.NetworkOption) *fastLab {
 	t.Helper()
 	l := &fastLab{config: engine.Config{DataDir: t.TempDir(), ExecRoot: t.TempDir(), HostNamespace: host}}
-	l.policies = newPolicies(t, must[*engine.Engine](t)(engine.Open(t.Context(), l.config)), options...)
+	l.policies = newPolicies(t, fixture.Must[*engine.Engine](t)(engine.Open(t.Context(), l.config)), options...)
 	t.Cleanup(func() {
 		defer l.Close()
 		for _, sb := range l.View().Sandboxes() {
-			ok(t, l.Inside().DeleteSandbox(context.Background(), sb))
+			fixture.OK(t, l.Inside().DeleteSandbox(context.Background(), sb))
 		}
 	})
 	l.run(l.config.HostNamespace, "nft", watching)
@@ -50,7 +51,7 @@ func newFastLabOn(t *testing.T, host string, options ...engine.NetworkOption) *f
 
 func (l *fastLab) run(namespace string, command ...string) (out string) {
 	l.Helper()
-	ok(l.T, kerneltest.Do(namespace, func() error {
+	fixture.OK(l.T, kerneltest.Do(namespace, func() error {
 		text, err := exec.Command(command[0], command[1:]...).CombinedOutput()
 		out = string(text)
 		if err != nil {
@@ -64,11 +65,11 @@ func (l *fastLab) run(namespace string, command ...string) (out string) {
 func (l *fastLab) restart(disable bool) {
 	l.Close()
 	l.config.DisableFastPath = disable
-	l.Engine = must[*engine.Engine](l.T)(engine.Open(l.T.Context(), l.config))
+	l.Engine = fixture.Must[*engine.Engine](l.T)(engine.Open(l.T.Context(), l.config))
 }
 
 func (l *fastLab) bridged() int {
-	return must[int](l.T)(strconv.Atoi(regexp.MustCompile(`packets (\d+)`).FindStringSubmatch(l.run(l.config.HostNamespace, "nft", "list table bridge operator"))[1]))
+	return fixture.Must[int](l.T)(strconv.Atoi(regexp.MustCompile(`packets (\d+)`).FindStringSubmatch(l.run(l.config.HostNamespace, "nft", "list table bridge operator"))[1]))
 }
 
 // connect returns a TCP and a UDP socket of a for each address of b, which echoes.
@@ -84,13 +85,13 @@ func (l *fastLab) connectBetween(client string, targets []netip.Addr, server str
 		at, target := netip.AddrPortFrom(address, port), netip.AddrPortFrom(targets[i], port)
 		var listener *net.TCPListener
 		var packets *net.UDPConn
-		ok(l.T, kerneltest.Do(server, func() (err error) {
+		fixture.OK(l.T, kerneltest.Do(server, func() (err error) {
 			if listener, err = net.ListenTCP("tcp", net.TCPAddrFromAddrPort(at)); err == nil {
 				packets, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(at))
 			}
 			return err
 		}))
-		ok(l.T, kerneltest.Do(client, func() error {
+		fixture.OK(l.T, kerneltest.Do(client, func() error {
 			stream, err := net.DialTimeout("tcp", target.String(), kerneltest.Limit)
 			if err != nil {
 				return err
@@ -99,7 +100,7 @@ func (l *fastLab) connectBetween(client string, targets []netip.Addr, server str
 			tcp, udp = append(tcp, stream), append(udp, flow)
 			return err
 		}))
-		accepted := must[net.Conn](l.T)(listener.Accept())
+		accepted := fixture.Must[net.Conn](l.T)(listener.Accept())
 		for _, c := range []io.Closer{listener, packets, accepted, tcp[len(tcp)-1], udp[len(udp)-1]} {
 			l.Cleanup(func() { _ = c.Close() })
 		}
@@ -146,7 +147,7 @@ func (l *fastLab) wantPath(when string, fast bool, conns ...net.Conn) {
 
 func (l *fastLab) differences(dryRun bool) string {
 	l.Helper()
-	return fmt.Sprint(must[[]engine.Difference](l.T)(l.Repair(l.T.Context(), engine.RepairOptions{DryRun: dryRun})))
+	return fmt.Sprint(fixture.Must[[]engine.Difference](l.T)(l.Repair(l.T.Context(), engine.RepairOptions{DryRun: dryRun})))
 }
 
 func TestFastPathSwitchesWithoutLoss(t *testing.T) {
@@ -182,7 +183,7 @@ func TestFastPathObeysRules(t *testing.T) {
 	l.wantPath("open connections under a new policy", true, tcp...)
 	l.want("a", "b", "tcp", 90, false)
 	l.want("b", "a", "udp", 90, true)
-	ok(t, l.DeletePolicy(t.Context(), l.network, "b"))
+	fixture.OK(t, l.DeletePolicy(t.Context(), l.network, "b"))
 	l.wantPath("without the policy", true, udp...)
 
 	l.run(l.config.HostNamespace, "nft", "add rule bridge operator forward th dport { 90, 7000 } drop")
@@ -251,7 +252,7 @@ func TestFastPathKeepsCountersAndQueues(t *testing.T) {
 	tcp, _ := l.connect(7000)
 	count := func(namespace, pattern string, command ...string) (sum int) {
 		for _, found := range regexp.MustCompile(pattern).FindAllStringSubmatch(l.run(namespace, command...), -1) {
-			sum += must[int](t)(strconv.Atoi(found[1]))
+			sum += fixture.Must[int](t)(strconv.Atoi(found[1]))
 		}
 		return sum
 	}
@@ -267,7 +268,7 @@ func TestFastPathKeepsCountersAndQueues(t *testing.T) {
 	queued := func() int { return count(host, `pfifo .*\n Sent (\d+)`, "tc", "-s", "qdisc") }
 	for range kerneltest.Poll(kerneltest.Limit) {
 		before := queued()
-		ok(t, echo(tcp[0], kerneltest.Limit))
+		fixture.OK(t, echo(tcp[0], kerneltest.Limit))
 		if queued()-before >= 2*1400 && l.differences(true) == "[]" {
 			break
 		}
@@ -286,7 +287,7 @@ func TestFastPathUnderEgressPolicy(t *testing.T) {
 	tcp, udp := l.connect(7000)
 	all := append(tcp, udp...)
 	restrict := func(name string) {
-		ok(t, l.CreatePolicy(t.Context(), l.network, must[engine.Policy](t)(engine.NewEgressPolicy(name, "app="+name, "app=b:7000/tcp", "app=b:7000/udp"))))
+		fixture.OK(t, l.CreatePolicy(t.Context(), l.network, fixture.Must[engine.Policy](t)(engine.NewEgressPolicy(name, "app="+name, "app=b:7000/tcp", "app=b:7000/udp"))))
 	}
 	restrict("c")
 	l.wantPath("beside an egress policy", true, all...)
@@ -297,7 +298,7 @@ func TestFastPathUnderEgressPolicy(t *testing.T) {
 	if found := l.differences(true); found != "[]" {
 		t.Errorf("a repair finds %s", found)
 	}
-	ok(t, l.DeletePolicy(t.Context(), l.network, "a"))
+	fixture.OK(t, l.DeletePolicy(t.Context(), l.network, "a"))
 	l.wantPath("after an egress policy", true, all...)
 }
 
@@ -308,7 +309,7 @@ func TestFastPathOnOlderKernels(t *testing.T) {
 	l.wantAllFast("in the guest")
 	tcp, udp := l.connect(7000)
 	l.wantPath("in the guest", true, append(tcp, udp...)...)
-	must[*engine.Network](t)(l.EnsureNetwork(t.Context(), "without-ipv6"))
+	fixture.Must[*engine.Network](t)(l.EnsureNetwork(t.Context(), "without-ipv6"))
 	if found := l.differences(true); found != "[]" {
 		t.Errorf("a repair finds %s", found)
 	}

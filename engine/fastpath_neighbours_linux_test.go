@@ -12,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // host runs a command line on the host.
@@ -26,16 +27,6 @@ func (l *fastLab) port(container string) (port, bridge string) {
 	index := regexp.MustCompile(`eth0@if(\d+)`).FindStringSubmatch(l.run(l.all[container].Namespace(), "ip", "link", "show", "eth0"))[1]
 	found := regexp.MustCompile(`(?m)^` + index + `: (\w+)@.* master (\S+)`).FindStringSubmatch(l.host("ip link"))
 	return found[1], found[2]
-}
-
-func (l *fastLab) await(what string, done func() bool) {
-	l.Helper()
-	for range kerneltest.Poll(kerneltest.Limit) {
-		if done() {
-			return
-		}
-	}
-	l.Fatalf("timed out waiting until %s", what)
 }
 
 // Frames on the fast path refresh no FDB entry. Once the learned entries are gone, the full path must still not flood.
@@ -53,7 +44,7 @@ func TestFastPathDoesNotFlood(t *testing.T) {
 			secret, last := fmt.Sprint("secret ", when, family), fmt.Sprint("last ", when, family)
 			l.host("ip link set %s type bridge fdb_flush", bridge) // what aging does
 			a.Send(kerneltest.Frame(b.MAC, a.MAC, kerneltest.Datagram(at("a"), at("b"), secret)), kerneltest.Frame(c.MAC, a.MAC, kerneltest.Datagram(at("a"), at("c"), last)))
-			l.await("both datagrams arrive", func() bool { return b.Saw(secret) && c.Saw(last) })
+			kerneltest.Await(l, "both datagrams arrive", func() bool { return b.Saw(secret) && c.Saw(last) })
 			if c.Saw(secret) {
 				t.Errorf("%s: a third container has read a datagram to %s", when, at("b"))
 			}
@@ -61,13 +52,13 @@ func TestFastPathDoesNotFlood(t *testing.T) {
 	}
 	wantPrivate("at first")
 	l.host("bridge fdb del %s dev %s master", b.MAC, port)
-	l.await("the entry is back", func() bool { return strings.Contains(l.host("bridge fdb show dev %s", port), "static") })
+	kerneltest.Await(l, "the entry is back", func() bool { return strings.Contains(l.host("bridge fdb show dev %s", port), "static") })
 	wantPrivate("after the entry was deleted")
 
 	// Earlier releases left the entry to the bridge.
 	l.Close()
 	l.host("bridge fdb replace %s dev %s master dynamic", b.MAC, port)
-	l.Engine = must[*engine.Engine](t)(engine.Open(t.Context(), l.config))
+	l.Engine = fixture.Must[*engine.Engine](t)(engine.Open(t.Context(), l.config))
 	wantPrivate("after an upgrade")
 	if found := l.differences(true); found != "[]" {
 		t.Errorf("a repair finds %s", found)
@@ -79,13 +70,13 @@ func TestFastPathYieldsToOtherPrograms(t *testing.T) {
 	l := newFastLab(t)
 	port, _ := l.port("b")
 	left := func() bool {
-		return len(must[map[string]netstate.FastPath](t)(l.Inside().FastPaths(t.Context()))[port].Addresses) == 0
+		return len(fixture.Must[map[string]netstate.FastPath](t)(l.Inside().FastPaths(t.Context()))[port].Addresses) == 0
 	}
 	for i, qdisc := range []string{"clsact", "ingress"} {
 		tcp, udp := l.connect(uint16(7000 + i))
 		l.wantPath("at first", true, tcp...)
 		l.host("tc qdisc del dev %s clsact", port)
-		l.await("the port leaves the fast path", left)
+		kerneltest.Await(l, "the port leaves the fast path", left)
 		l.host("tc qdisc add dev %s %s", port, qdisc)
 		l.host("tc filter add dev %s ingress u32 match u32 0 0", port)
 		later, _ := l.connect(uint16(7010 + i))
@@ -99,14 +90,14 @@ func TestFastPathYieldsToOtherPrograms(t *testing.T) {
 	tcp, _ := l.connect(7020)
 	l.wantPath("repaired", true, tcp...)
 	l.host("tc filter del block %s", regexp.MustCompile(`ingress_block (\d+)`).FindStringSubmatch(l.host("tc qdisc"))[1])
-	l.await("the port leaves the fast path", left)
+	kerneltest.Await(l, "the port leaves the fast path", left)
 	l.wantPath("without the program", false, tcp...)
 }
 
 // label gives a container one label, as a runtime would report it.
 func (l *fastLab) label(container, key, value string) {
 	sb := l.View().Sandboxes()[slices.IndexFunc(l.View().Sandboxes(), func(sb *cnm.Sandbox) bool { return sb.ContainerID == container })]
-	ok(l.T, l.Inside().EditContainer(l.T.Context(), sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
+	fixture.OK(l.T, l.Inside().EditContainer(l.T.Context(), sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
 		sb.Runtime.Labels = map[string]string{key: value}
 	}))
 }

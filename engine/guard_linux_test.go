@@ -11,6 +11,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // checksLinks reports whether the chain that checks the input link of every packet is installed.
@@ -36,7 +37,7 @@ func (l *gatewayLab) wantGuards(when, namespace string, addresses []netip.Addr, 
 	reply := func(source netip.AddrPort, to netip.Addr) uint16 {
 		target := next(to)
 		l.sendFromHost(target, source)
-		l.await("the host's datagram arrives", func() bool { return tap.Saw(target.String()) })
+		kerneltest.Await(l, "the host's datagram arrives", func() bool { return tap.Saw(target.String()) })
 		tap.Send(kerneltest.Frame(gateway, tap.MAC, kerneltest.Datagram(source, target, "")))
 		return target.Port()
 	}
@@ -54,10 +55,10 @@ func (l *gatewayLab) wantGuards(when, namespace string, addresses []netip.Addr, 
 				try("in a frame for "+to.String(), segment(to, tap.MAC, own, host))
 			}
 			honest := reply(netip.AddrPortFrom(own, 4000), host)
-			l.await("an honest datagram arrives", func() bool { return arrived(honest) })
+			kerneltest.Await(l, "an honest datagram arrives", func() bool { return arrived(honest) })
 		}
 		honest := segment(gateway, tap.MAC, own, host)
-		l.await("an honest segment arrives", func() bool { return arrived(honest) })
+		kerneltest.Await(l, "an honest segment arrives", func() bool { return arrived(honest) })
 	}
 	received := l.host("nft list set inet gateway ports")
 	for port, what := range forbidden {
@@ -69,7 +70,7 @@ func (l *gatewayLab) wantGuards(when, namespace string, addresses []netip.Addr, 
 
 // sendFromHost sends a datagram from the host. Its payload is its source address.
 func (l *gatewayLab) sendFromHost(from, to netip.AddrPort) {
-	ok(l.T, kerneltest.Do(l.Host, func() error {
+	fixture.OK(l.T, kerneltest.Do(l.Host, func() error {
 		conn, err := net.DialUDP("udp", net.UDPAddrFromAddrPort(from), net.UDPAddrFromAddrPort(to))
 		if err != nil {
 			return err
@@ -114,7 +115,7 @@ func TestHostIsGuardedAgainstUncheckedEndpoints(t *testing.T) {
 			ep.Options = map[string]string{"com.docker.network.endpoint." + key: value}
 			return nil
 		}
-		c := must[*engine.Container](t)(l.AddContainer(t.Context(), "c", engine.WithNetwork(l.network, option)))
+		c := fixture.Must[*engine.Container](t)(l.AddContainer(t.Context(), "c", engine.WithNetwork(l.network, option)))
 		l.wantGuards("with "+key, c.Namespace(), c.Addresses(), false)
 		l.restart(false)
 		if !l.checksLinks() {
@@ -128,7 +129,7 @@ func TestHostIsGuardedAgainstOtherPorts(t *testing.T) {
 	port, bridge := l.port("a")
 	for _, change := range []string{"nomaster", "type bridge_slave group_fwd_mask 0"} {
 		l.host("ip link set %s %s", port, change)
-		l.await("the guard is back after "+change, l.checksLinks)
+		kerneltest.Await(l, "the guard is back after "+change, l.checksLinks)
 		l.restart(false)
 		if l.checksLinks() {
 			t.Fatalf("a restart does not undo %s", change)
@@ -137,7 +138,7 @@ func TestHostIsGuardedAgainstOtherPorts(t *testing.T) {
 	machine := kerneltest.NewNamespace(t)
 	l.host("ip link add tap0 master %s up type veth peer name eth0 netns %s", bridge, machine)
 	l.run(machine, "ip", "link", "set", "eth0", "up")
-	l.await("the guard is back", l.checksLinks)
-	l.await("the port forwards", func() bool { return strings.Contains(l.host("bridge link show dev tap0"), "forwarding") })
+	kerneltest.Await(l, "the guard is back", l.checksLinks)
+	kerneltest.Await(l, "the port forwards", func() bool { return strings.Contains(l.host("bridge link show dev tap0"), "forwarding") })
 	l.wantGuards("from the operator's port", machine, l.all["a"].Addresses(), false)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/plugin/plugintest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // startPlugin starts the network and IPAM plugin "acme", and returns the settings with which an engine finds it. Its
@@ -44,8 +45,8 @@ func TestPluginLinkWithAnAddress(t *testing.T) {
 	ctx := t.Context()
 	p, config := startPlugin(t)
 	p.Answer("NetworkDriver.CreateEndpoint", `{"Interface":{"AddressIPv6":"fd77::2/64"}}`)
-	e := must[*engine.Engine](t)(openWith(t, config))
-	n := must[*engine.Network](t)(e.EnsureNetwork(ctx, "web", engine.WithDriver("acme"), engine.WithIPAM("acme")))
+	e := fixture.Must[*engine.Engine](t)(openWith(t, config))
+	n := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "web", engine.WithDriver("acme"), engine.WithIPAM("acme")))
 
 	const pair = "ip link add made0 up type veth peer name peer0; ip address add 10.77.0.2/24 dev made0; "
 	for name, script := range map[string]string{
@@ -60,9 +61,9 @@ func TestPluginLinkWithAnAddress(t *testing.T) {
 	}
 
 	runIn(t, e.HostNamespace(), pair+"ip address add 10.100.0.1/8 dev peer0; ip link set peer0 up")
-	app := must[*engine.Container](t)(e.AddContainer(ctx, "app", engine.WithNetwork(n)))
-	ok(t, kerneltest.Ping(app.Namespace(), netip.MustParseAddr("10.100.0.1")))
-	ok(t, kerneltest.Ping(app.Namespace(), netip.MustParseAddr("fd77::2")))
+	app := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "app", engine.WithNetwork(n)))
+	fixture.OK(t, kerneltest.Ping(app.Namespace(), netip.MustParseAddr("10.100.0.1")))
+	fixture.OK(t, kerneltest.Ping(app.Namespace(), netip.MustParseAddr("fd77::2")))
 }
 
 func TestBridgeRefusesAddressesOutsideThePool(t *testing.T) {
@@ -82,7 +83,7 @@ func TestBridgeRefusesAddressesOutsideThePool(t *testing.T) {
 	wantRefusal(err, "ReleasePool")
 
 	p.Answer("IpamDriver.RequestPool", `{"PoolID":"p","Pool":"10.77.0.0/24","Data":{"com.docker.network.gateway":"10.77.0.1/24"}}`)
-	n := must[*engine.Network](t)(e.EnsureNetwork(t.Context(), "web", engine.WithIPAM("acme")))
+	n := fixture.Must[*engine.Network](t)(e.EnsureNetwork(t.Context(), "web", engine.WithIPAM("acme")))
 	_, err = e.AddContainer(t.Context(), "app", engine.WithNetwork(n))
 	wantRefusal(err, "ReleaseAddress")
 }
@@ -91,7 +92,7 @@ func TestRefusedReplayIsNotRetried(t *testing.T) {
 	p, config := startPlugin(t)
 	config.DataDir = t.TempDir()
 	e := openFake(t, config)
-	must[*engine.Network](t)(e.EnsureNetwork(t.Context(), "web", engine.WithDriver("acme"), engine.WithIPAM("acme")))
+	fixture.Must[*engine.Network](t)(e.EnsureNetwork(t.Context(), "web", engine.WithDriver("acme"), engine.WithIPAM("acme")))
 	e.Close()
 
 	var log kerneltest.Log

@@ -11,6 +11,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // unanswered is how long a packet is waited for that must not arrive.
@@ -26,14 +27,14 @@ type policies struct {
 
 func newPolicies(t *testing.T, e *engine.Engine, options ...engine.NetworkOption) *policies {
 	t.Helper()
-	n := must[*engine.Network](t)(e.EnsureNetwork(t.Context(), "app", append(options, engine.WithIPv6())...))
+	n := fixture.Must[*engine.Network](t)(e.EnsureNetwork(t.Context(), "app", append(options, engine.WithIPv6())...))
 	return &policies{t, e, n, make(map[string]*engine.Container)}
 }
 
 // add makes a container with the label app.
 func (p *policies) add(name, app string) *engine.Container {
 	p.Helper()
-	c := must[*engine.Container](p.T)(p.AddContainer(p.Context(), name, engine.WithNetwork(p.network, engine.WithEndpointLabel("app", app))))
+	c := fixture.Must[*engine.Container](p.T)(p.AddContainer(p.Context(), name, engine.WithNetwork(p.network, engine.WithEndpointLabel("app", app))))
 	p.all[name] = c
 	for _, port := range []uint16{80, 90} {
 		kerneltest.Serve(p.T, c.Namespace(), name, port)
@@ -43,8 +44,8 @@ func (p *policies) add(name, app string) *engine.Container {
 
 func (p *policies) create(name, to string, from []string, ports ...string) {
 	p.Helper()
-	draft := must[engine.Policy](p.T)(engine.NewPolicy(name, to, from, ports...))
-	ok(p.T, p.CreatePolicy(p.Context(), p.network, draft))
+	draft := fixture.Must[engine.Policy](p.T)(engine.NewPolicy(name, to, from, ports...))
+	fixture.OK(p.T, p.CreatePolicy(p.Context(), p.network, draft))
 }
 
 // want asks a container at all its addresses.
@@ -93,25 +94,25 @@ func TestPolicies(t *testing.T) {
 	p.create("by-name", "name=db", []string{"name=other"}, "90/tcp")
 	p.want("other", "db", "tcp", 90, true)
 	p.want("web", "db", "tcp", 90, false)
-	ok(t, p.DeletePolicy(t.Context(), p.network, "by-name"))
+	fixture.OK(t, p.DeletePolicy(t.Context(), p.network, "by-name"))
 	p.create("by-alias", "", []string{"name=client"}, "90/tcp")
-	p.all["named"] = must[*engine.Container](t)(p.AddContainer(t.Context(), "named", engine.WithNetwork(p.network, engine.WithAlias("client"))))
+	p.all["named"] = fixture.Must[*engine.Container](t)(p.AddContainer(t.Context(), "named", engine.WithNetwork(p.network, engine.WithAlias("client"))))
 	p.want("named", "db", "tcp", 90, true)
-	ok(t, p.all["named"].Delete(t.Context()))
-	ok(t, p.DeletePolicy(t.Context(), p.network, "by-alias"))
+	fixture.OK(t, p.all["named"].Delete(t.Context()))
+	fixture.OK(t, p.DeletePolicy(t.Context(), p.network, "by-alias"))
 
 	// What a container is, may change.
 	relabel := func(app string) {
 		t.Helper()
 		sb := p.all["other"].Sandbox()
-		ok(t, p.Inside().UpdateSandbox(t.Context(), sb, engine.Sandbox{Labels: map[string]any{"role": app}}))
+		fixture.OK(t, p.Inside().UpdateSandbox(t.Context(), sb, engine.Sandbox{Labels: map[string]any{"role": app}}))
 	}
 	p.create("role", "app=db", []string{"role=web"}, "90/tcp")
 	relabel("web")
 	p.want("other", "db", "tcp", 90, true)
 	relabel("none")
 	p.want("other", "db", "tcp", 90, false)
-	ok(t, p.DeletePolicy(t.Context(), p.network, "role"))
+	fixture.OK(t, p.DeletePolicy(t.Context(), p.network, "role"))
 
 	// One more policy permits more.
 	p.create("all-pings", "", []string{"all"}, "icmp", "90/udp")
@@ -119,21 +120,21 @@ func TestPolicies(t *testing.T) {
 	p.want("other", "db", "tcp", 80, false)
 	p.want("other", "web", "tcp", 80, false) // it is selected now
 	for _, address := range p.all["db"].Addresses() {
-		ok(t, kerneltest.Ping(p.all["other"].Namespace(), address))
+		fixture.OK(t, kerneltest.Ping(p.all["other"].Namespace(), address))
 	}
-	ok(t, p.DeletePolicy(t.Context(), p.network, "all-pings"))
+	fixture.OK(t, p.DeletePolicy(t.Context(), p.network, "all-pings"))
 	matrix("web2", true)
 
 	// An address is that of the next container, which does not inherit what it may.
 	gone := p.all["web2"].Addresses()[0]
-	ok(t, p.all["web2"].Delete(t.Context()))
+	fixture.OK(t, p.all["web2"].Delete(t.Context()))
 	n := p.network
-	heir := must[*engine.Container](t)(p.AddContainer(t.Context(), "heir", engine.WithNetwork(n, engine.WithAddress(gone.String()))))
+	heir := fixture.Must[*engine.Container](t)(p.AddContainer(t.Context(), "heir", engine.WithNetwork(n, engine.WithAddress(gone.String()))))
 	p.all["heir"] = heir
 	matrix("heir", false)
-	ok(t, p.DeletePolicy(t.Context(), p.network, "db"))
+	fixture.OK(t, p.DeletePolicy(t.Context(), p.network, "db"))
 	p.want("other", "db", "tcp", 90, true)
-	if n := must[*engine.Network](t)(p.Network("app")); len(n.Policies) > 0 {
+	if n := fixture.Must[*engine.Network](t)(p.Network("app")); len(n.Policies) > 0 {
 		t.Errorf("left are %+v", n.Policies)
 	}
 }
@@ -141,16 +142,16 @@ func TestPolicies(t *testing.T) {
 // TestPoliciesByNetwork has containers that are in another network, too, and others that ask a published port.
 func TestPoliciesByNetwork(t *testing.T) {
 	p := newPolicies(t, openEngine(t))
-	other := must[*engine.Network](t)(p.EnsureNetwork(t.Context(), "other"))
-	db := must[*engine.Container](t)(p.AddContainer(t.Context(), "db", engine.WithNetwork(p.network), engine.Publish("8080:80")))
+	other := fixture.Must[*engine.Network](t)(p.EnsureNetwork(t.Context(), "other"))
+	db := fixture.Must[*engine.Container](t)(p.AddContainer(t.Context(), "db", engine.WithNetwork(p.network), engine.Publish("8080:80")))
 	p.all["db"] = db
 	kerneltest.Serve(t, db.Namespace(), "db", 80)
 	p.add("web", "web")
 	p.create("db", "", []string{"network:other"})
 	p.want("web", "db", "tcp", 80, false)
-	ok(t, p.all["web"].Connect(t.Context(), other))
+	fixture.OK(t, p.all["web"].Connect(t.Context(), other))
 	p.want("web", "db", "tcp", 80, true)
-	ok(t, p.all["web"].Disconnect(t.Context(), other))
+	fixture.OK(t, p.all["web"].Disconnect(t.Context(), other))
 	p.want("web", "db", "tcp", 80, false)
 
 	// Who asks the host comes with the host's address, or with its own where bridges filter by the rules for IP.
@@ -176,7 +177,7 @@ func TestPoliciesRefused(t *testing.T) {
 	e := openEngine(t)
 	p := newPolicies(t, e)
 	p.add("db", "db")
-	unchecked := must[*engine.Network](t)(e.EnsureNetwork(t.Context(), "unchecked", engine.WithOption("com.docker.network.bridge.source_check", "false")))
+	unchecked := fixture.Must[*engine.Network](t)(e.EnsureNetwork(t.Context(), "unchecked", engine.WithOption("com.docker.network.bridge.source_check", "false")))
 	p.create("one", "", nil)
 	for says, c := range map[string]struct {
 		network *engine.Network
@@ -187,7 +188,7 @@ func TestPoliciesRefused(t *testing.T) {
 		`network "ap": not found`:                {p.network, "two", []string{"network:ap"}},
 		"may send from any address":              {unchecked, "three", nil},
 	} {
-		draft := must[engine.Policy](t)(engine.NewPolicy(c.name, "", c.from))
+		draft := fixture.Must[engine.Policy](t)(engine.NewPolicy(c.name, "", c.from))
 		if err := e.CreatePolicy(t.Context(), c.network, draft); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("got %v, want %q", err, says)
 		}
@@ -210,11 +211,11 @@ func TestPoliciesRefused(t *testing.T) {
 // TestPoliciesDeclared: a declaration changes its own policies in place, and leaves those alone that were made by hand.
 func TestPoliciesDeclared(t *testing.T) {
 	p := newPolicies(t, openEngine(t))
-	ok(t, p.DeleteNetwork(t.Context(), p.network))
+	fixture.OK(t, p.DeleteNetwork(t.Context(), p.network))
 	declare := func(from ...string) (string, error) {
 		n := engine.DeclaredNetwork{Network: engine.Network{Name: "app", Driver: "bridge", EnableIPv4: true, EnableIPv6: true}}
 		for _, one := range from {
-			n.Policies = append(n.Policies, must[engine.Policy](t)(engine.NewPolicy("db", "app=db", []string{one}, "80/tcp")))
+			n.Policies = append(n.Policies, fixture.Must[engine.Policy](t)(engine.NewPolicy("db", "app=db", []string{one}, "80/tcp")))
 		}
 		made, err := p.Inside().Declare(t.Context(), engine.Declared{Owner: "shop", Networks: []engine.DeclaredNetwork{n}}, false)
 		return steps(made), err
@@ -226,7 +227,7 @@ func TestPoliciesDeclared(t *testing.T) {
 		}
 	}
 	wantSteps(`create network "app"`, "app=web")
-	p.network = must[*engine.Network](t)(p.Network("app"))
+	p.network = fixture.Must[*engine.Network](t)(p.Network("app"))
 	p.add("db", "db")
 	p.add("web", "web")
 	p.add("other", "other")
@@ -243,7 +244,7 @@ func TestPoliciesDeclared(t *testing.T) {
 	if _, err := declare("network:no"); !errors.Is(err, engine.NotFound) {
 		t.Errorf("a network that there is not: %v", err)
 	}
-	ok(t, p.DeletePolicy(t.Context(), p.network, "hand"))
+	fixture.OK(t, p.DeletePolicy(t.Context(), p.network, "hand"))
 	p.create("db", "app=db", []string{"app=web"})
 	if _, err := declare("app=other"); !errors.Is(err, engine.Exists) || !strings.Contains(err.Error(), "was not declared by") {
 		t.Errorf("a policy that was made by hand: %v", err)

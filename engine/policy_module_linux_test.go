@@ -7,6 +7,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // Hooks of equal priority run in an order that depends on which registered first, and br_netfilter skips those
@@ -59,7 +60,7 @@ func loadBridgeNetfilter(t *testing.T, load bool) {
 // wantBridgeNetfilter checks whether the module handles both families on the engine's host.
 func wantBridgeNetfilter(t *testing.T, e *engine.Engine, active bool) {
 	t.Helper()
-	ok(t, kerneltest.Do(e.HostNamespace(), func() error {
+	fixture.OK(t, kerneltest.Do(e.HostNamespace(), func() error {
 		for _, name := range []string{"bridge-nf-call-iptables", "bridge-nf-call-ip6tables"} {
 			if value, err := os.ReadFile("/proc/sys/net/bridge/" + name); (string(value) == "1\n") != active {
 				t.Errorf("%s is %q, error %v; want active: %t", name, value, err, active)

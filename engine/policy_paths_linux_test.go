@@ -10,6 +10,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 func inNamespace(t *testing.T, namespace, script string) {
@@ -26,8 +27,8 @@ func TestPoliciesAtPublishedPorts(t *testing.T) {
 	const up = "ip link set eth0 up; ip addr add 192.0.2.%d/24 dev eth0; ip addr add 2001:db8::%[1]d/64 dev eth0 nodad"
 	inNamespace(t, e.HostNamespace(), "ip link add eth0 type veth peer name eth0 netns "+client+"; "+fmt.Sprintf(up, 1))
 	inNamespace(t, client, fmt.Sprintf(up, 2))
-	p := &policies{T: t, Engine: e, network: must[*engine.Network](t)(e.EnsureNetwork(t.Context(), "shop"))}
-	db := must[*engine.Container](t)(e.AddContainer(t.Context(), "db", engine.WithNetwork(p.network), engine.Publish("8080-8083:80-83"), engine.Publish("8080-8083:80-83/udp")))
+	p := &policies{T: t, Engine: e, network: fixture.Must[*engine.Network](t)(e.EnsureNetwork(t.Context(), "shop"))}
+	db := fixture.Must[*engine.Container](t)(e.AddContainer(t.Context(), "db", engine.WithNetwork(p.network), engine.Publish("8080-8083:80-83"), engine.Publish("8080-8083:80-83/udp")))
 	for port := range uint16(4) {
 		kerneltest.Serve(t, db.Namespace(), "db", 80+port)
 	}
@@ -53,7 +54,7 @@ func TestPoliciesAtPublishedPorts(t *testing.T) {
 	wantOpen("only the host is allowed", 0, 0)
 	p.create("client", "", []string{"192.0.2.2", "2001:db8::2"}, "81-82/tcp", "81-82/udp")
 	wantOpen("the client is allowed", 8081, 8082)
-	ok(t, db.Connect(t.Context(), must[*engine.Network](t)(e.EnsureNetwork(t.Context(), "admin"))))
+	fixture.OK(t, db.Connect(t.Context(), fixture.Must[*engine.Network](t)(e.EnsureNetwork(t.Context(), "admin"))))
 	wantOpen("by a second network", 8081, 8082)
 	p.create("more", "", []string{"192.0.2.0/24", "2001:db8::/64"}, "82-83/tcp", "82-83/udp")
 	wantOpen("with overlapping policies", 8081, 8083)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // TestReadme builds the README's first program unchanged, and runs it twice. The first run is killed, so the second must
@@ -17,17 +18,19 @@ import (
 func TestReadme(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	l := kerneltest.NewLan(t)
-	daemon := must[*engine.Engine](t)(engine.Open(t.Context(), engine.Config{HostNamespace: l.Host}))
+	daemon := fixture.Must[*engine.Engine](t)(engine.Open(t.Context(), engine.Config{HostNamespace: l.Host}))
 	defer daemon.Close()
-	shop := must[*engine.Network](t)(daemon.EnsureNetwork(t.Context(), "shop"))
-	defer func() { ok(t, daemon.DeleteNetwork(t.Context(), shop)) }()
-	links := func() string { return string(must[[]byte](t)(outputIn(l.Host, "ip", "-oneline", "-4", "address"))) }
+	shop := fixture.Must[*engine.Network](t)(daemon.EnsureNetwork(t.Context(), "shop"))
+	defer func() { fixture.OK(t, daemon.DeleteNetwork(t.Context(), shop)) }()
+	links := func() string {
+		return string(fixture.Must[[]byte](t)(outputIn(l.Host, "ip", "-oneline", "-4", "address")))
+	}
 	before := links()
 
-	_, source, _ := strings.Cut(string(must[[]byte](t)(os.ReadFile("../README.md"))), "```go\n")
+	_, source, _ := strings.Cut(string(fixture.Must[[]byte](t)(os.ReadFile("../README.md"))), "```go\n")
 	source, _, _ = strings.Cut(source, "```\n")
 	program := filepath.Join(t.TempDir(), "main")
-	ok(t, os.WriteFile(program+".go", []byte(source), 0o600))
+	fixture.OK(t, os.WriteFile(program+".go", []byte(source), 0o600))
 	if out, err := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, program+".go").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
@@ -36,7 +39,7 @@ func TestReadme(t *testing.T) {
 		command := exec.Command(program)
 		command.Env = append(os.Environ(), "TMPDIR="+t.TempDir())
 		command.Stdout, command.Stderr, command.SysProcAttr = &log, &log, &syscall.SysProcAttr{Setpgid: true}
-		ok(t, kerneltest.Do(l.Host, command.Start))
+		fixture.OK(t, kerneltest.Do(l.Host, command.Start))
 		// Until the server listens, the kernel refuses a connection, or the userland proxy resets it.
 		page, err := outputIn(l.Host, "curl", "-sS", "--retry", "60", "--retry-delay", "1", "--retry-all-errors", "--max-time", "30", "http://127.0.0.1:8081/")
 		if err != nil || !strings.Contains(string(page), "Directory listing") || strings.Contains(string(page), "<li>") {
@@ -45,7 +48,7 @@ func TestReadme(t *testing.T) {
 		if page, _ := outputIn(l.Remote, "curl", "-sS", "--max-time", "30", "http://"+kerneltest.HostIPv4+":8081/"); !strings.HasPrefix(string(page), "curl: (7)") {
 			t.Errorf("another machine is not refused: %s", page)
 		}
-		ok(t, command.Process.Signal(end))
+		fixture.OK(t, command.Process.Signal(end))
 		if err := command.Wait(); (err == nil) != (end == syscall.SIGINT) {
 			t.Errorf("%s: ended with %v: %s", end, err, log.String())
 		}

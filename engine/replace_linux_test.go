@@ -6,20 +6,21 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 func TestRefusedReplacementKeepsTheContainer(t *testing.T) {
 	ctx := t.Context()
 	e := openEngine(t)
-	web := must[*engine.Network](t)(e.EnsureNetwork(ctx, "web", engine.WithSubnet("10.88.0.0/24")))
-	deleted := must[*engine.Network](t)(e.EnsureNetwork(ctx, "deleted"))
-	ok(t, e.DeleteNetwork(ctx, deleted))
+	web := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "web", engine.WithSubnet("10.88.0.0/24")))
+	deleted := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "deleted"))
+	fixture.OK(t, e.DeleteNetwork(ctx, deleted))
 
 	at := func(address string) engine.ContainerOption {
 		return engine.WithNetwork(web, engine.WithAddress(address))
 	}
-	app := must[*engine.Container](t)(e.AddContainer(ctx, "app", at("10.88.0.8"), engine.Publish("8080:80")))
-	db := must[*engine.Container](t)(e.AddContainer(ctx, "db", at("10.88.0.9"), engine.Publish("5432:5432")))
+	app := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "app", at("10.88.0.8"), engine.Publish("8080:80")))
+	db := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "db", at("10.88.0.9"), engine.Publish("5432:5432")))
 
 	for name, options := range map[string][]engine.ContainerOption{
 		"bad DNS server":    {engine.WithDNS("here")},
@@ -41,7 +42,7 @@ func TestRefusedReplacementKeepsTheContainer(t *testing.T) {
 			t.Fatalf("%s: the old container is gone", name)
 		}
 	}
-	ok(t, kerneltest.Ping(app.Namespace(), db.Addresses()[0]))
+	fixture.OK(t, kerneltest.Ping(app.Namespace(), db.Addresses()[0]))
 
-	must[*engine.Container](t)(e.AddContainer(ctx, "db", at("10.88.0.9"), engine.Publish("5432:5432"), engine.Replace()))
+	fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "db", at("10.88.0.9"), engine.Publish("5432:5432"), engine.Replace()))
 }

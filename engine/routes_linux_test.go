@@ -10,22 +10,23 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 func TestStaticRoutes(t *testing.T) {
 	ctx := t.Context()
-	e := must[*engine.Engine](t)(openWith(t, engine.Config{
+	e := fixture.Must[*engine.Engine](t)(openWith(t, engine.Config{
 		DefaultNetworkOptions: byDriver{"bridge": {"com.docker.network.bridge.source_check": "false"}},
 	}))
-	web := must[*engine.Network](t)(e.EnsureNetwork(ctx, "web", engine.WithSubnet("10.88.0.0/24"), engine.WithSubnet("fd88::/64"),
+	web := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "web", engine.WithSubnet("10.88.0.0/24"), engine.WithSubnet("fd88::/64"),
 		engine.WithRoute("10.9.0.0/16,10.88.0.8,20", "10.9.0.0/16,10.88.0.9,10", "fd09::/64,fd88::9,1024", "10.89.0.0/24,10.88.0.9")))
-	router := must[*engine.Container](t)(e.AddContainer(ctx, "router",
+	router := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "router",
 		engine.WithNetwork(web, engine.WithAddress("10.88.0.9"), engine.WithAddress("fd88::9"))))
 	runIn(t, router.Namespace(), "ip address add 10.9.0.1/32 dev lo; ip address add fd09::1/128 dev lo")
 
-	app := must[*engine.Container](t)(e.AddContainer(ctx, "app", engine.WithNetwork(web)))
-	ok(t, kerneltest.Ping(app.Namespace(), netip.MustParseAddr("10.9.0.1")))
-	ok(t, kerneltest.Ping(app.Namespace(), netip.MustParseAddr("fd09::1")))
+	app := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "app", engine.WithNetwork(web)))
+	fixture.OK(t, kerneltest.Ping(app.Namespace(), netip.MustParseAddr("10.9.0.1")))
+	fixture.OK(t, kerneltest.Ping(app.Namespace(), netip.MustParseAddr("fd09::1")))
 
 	wantRoute := func(to, want string) {
 		t.Helper()
@@ -35,11 +36,11 @@ func TestStaticRoutes(t *testing.T) {
 	}
 
 	// The second network ranks first, has a route to the same destination, and is itself the destination of a route.
-	back := must[*engine.Network](t)(e.EnsureNetwork(ctx, "back", engine.WithSubnet("10.89.0.0/24"), engine.WithRoute("10.9.0.0/16,10.89.0.9,10")))
-	ok(t, app.Connect(ctx, back))
+	back := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "back", engine.WithSubnet("10.89.0.0/24"), engine.WithRoute("10.9.0.0/16,10.89.0.9,10")))
+	fixture.OK(t, app.Connect(ctx, back))
 	wantRoute("10.9.0.1", "via 10.89.0.9")
 	wantRoute("10.89.0.7", "dev eth1")
-	ok(t, app.Disconnect(ctx, back))
+	fixture.OK(t, app.Disconnect(ctx, back))
 	wantRoute("10.9.0.1", "via 10.88.0.9")
 	wantRoute("10.89.0.7", "via 10.88.0.9")
 
@@ -48,7 +49,7 @@ func TestStaticRoutes(t *testing.T) {
 	}
 	runIn(t, app.Namespace(), "ip route flush 10.9.0.0/16")
 	_, err := e.Repair(ctx, engine.RepairOptions{})
-	ok(t, err)
+	fixture.OK(t, err)
 	wantRoute("10.9.0.1", "via 10.88.0.9")
 }
 
@@ -56,13 +57,13 @@ func TestDockerGetsOneRouteForEachDestination(t *testing.T) {
 	e := openFake(t, engine.Config{})
 	for i, want := range []string{"[{10.9.0.0/16 10.0.0.9 0}]", "[]"} {
 		name := fmt.Sprint("n", i)
-		n := must[*engine.Network](t)(e.EnsureNetwork(t.Context(), name, engine.WithSubnet(fmt.Sprintf("10.%d.0.0/24", i)),
+		n := fixture.Must[*engine.Network](t)(e.EnsureNetwork(t.Context(), name, engine.WithSubnet(fmt.Sprintf("10.%d.0.0/24", i)),
 			engine.WithRoute(fmt.Sprintf("10.9.0.0/16,10.%d.0.8,20", i), fmt.Sprintf("10.9.0.0/16,10.%d.0.9,10", i))))
 
 		_, ep, err := e.Inside().Attach(t.Context(), engine.Sandbox{
 			ContainerID: name, Namespace: engine.Namespace{Kind: cnm.Handover}, Labels: map[string]any{cnm.LabelEngineNamespace: "/same"},
 		}, engine.Endpoint{NetworkID: n.ID})
-		ok(t, err)
+		fixture.OK(t, err)
 		if got := fmt.Sprint(ep.Routes); got != want {
 			t.Errorf("network %s: got the routes %s, want %s", name, got, want)
 		}

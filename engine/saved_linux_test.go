@@ -16,6 +16,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // oddNames have the characters and words that mean something to nft, iptables-restore or a shell.
@@ -66,11 +67,11 @@ func TestAcceptedNamesSurviveIPTables(t *testing.T) {
 func wantNamesSurvive(t *testing.T, backend, saver, loader string) {
 	kerneltest.RequireRoot(t)
 	l := &fastLab{config: engine.Config{DataDir: t.TempDir(), ExecRoot: t.TempDir(), HostNamespace: kerneltest.NewNamespace(t), Firewall: backend}}
-	l.policies = newPolicies(t, must[*engine.Engine](t)(engine.Open(t.Context(), l.config)))
+	l.policies = newPolicies(t, fixture.Must[*engine.Engine](t)(engine.Open(t.Context(), l.config)))
 	t.Cleanup(func() {
 		defer l.Close()
 		for _, sb := range l.View().Sandboxes() {
-			ok(t, l.Inside().DeleteSandbox(context.Background(), sb))
+			fixture.OK(t, l.Inside().DeleteSandbox(context.Background(), sb))
 		}
 	})
 	var accepted []string
@@ -89,7 +90,7 @@ func wantNamesSurvive(t *testing.T, backend, saver, loader string) {
 	}
 	saved, want := save(l.config.HostNamespace)
 	file, booted := filepath.Join(t.TempDir(), "rules"), kerneltest.NewNamespace(t)
-	ok(t, os.WriteFile(file, []byte(saved), 0o600))
+	fixture.OK(t, os.WriteFile(file, []byte(saved), 0o600))
 	l.run(booted, append(strings.Fields(loader), file)...)
 	if _, got := save(booted); !slices.Equal(got, want) || !strings.Contains(saved, "fifteen-letters") {
 		t.Errorf("the words of the rules differ, or lack a name (-saved +loaded):\n%s", cmp.Diff(want, got))

@@ -21,12 +21,12 @@ func TestDisconnectedBackendResetsConnections(t *testing.T) {
 	ctx, host := t.Context(), e.HostNamespace()
 	fixture.Run(t, host, "sh", "-ec", "ip link set lo up; ip address add 192.0.2.1/32 dev lo; ip address add 2001:db8::1/128 dev lo")
 	fixture.Run(t, host, "nft", `table inet floating { chain in { type filter hook input priority 0; ip daddr 192.0.2.1 drop; ip6 daddr 2001:db8::1 drop; }; }`)
-	n := must[*engine.Network](t)(e.EnsureNetwork(ctx, "app", engine.WithIPv6()))
-	client := must[*engine.Container](t)(e.AddContainer(ctx, "client", engine.WithNetwork(n)))
-	backend := must[*engine.Container](t)(e.AddContainer(ctx, "backend",
+	n := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "app", engine.WithIPv6()))
+	client := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "client", engine.WithNetwork(n)))
+	backend := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "backend",
 		engine.WithNetwork(n, engine.WithService("web"), engine.PublishService("1000-3000", "4000-4999:2000-2999"))))
 	var listener net.Listener
-	ok(t, kerneltest.Do(backend.Namespace(), func() (err error) { listener, err = net.Listen("tcp", ":2500"); return err }))
+	fixture.OK(t, kerneltest.Do(backend.Namespace(), func() (err error) { listener, err = net.Listen("tcp", ":2500"); return err }))
 	defer listener.Close() //nolint:errcheck // the kernel completes the handshakes
 	kerneltest.WaitIdle(t, e.Inside())
 
@@ -36,7 +36,7 @@ func TestDisconnectedBackendResetsConnections(t *testing.T) {
 	}
 	var open []net.Conn
 	for _, target := range targets {
-		ok(t, kerneltest.Do(client.Namespace(), func() error {
+		fixture.OK(t, kerneltest.Do(client.Namespace(), func() error {
 			conn, err := net.DialTimeout("tcp", target, kerneltest.Limit)
 			if err == nil {
 				t.Cleanup(func() { _ = conn.Close() })
@@ -45,7 +45,7 @@ func TestDisconnectedBackendResetsConnections(t *testing.T) {
 			return err
 		}))
 	}
-	ok(t, backend.Disconnect(ctx, n))
+	fixture.OK(t, backend.Disconnect(ctx, n))
 	kerneltest.WaitIdle(t, e.Inside())
 	for _, conn := range open {
 		wantReset(t, conn)
@@ -56,22 +56,22 @@ func TestDisconnectedBackendResetsConnections(t *testing.T) {
 func TestBackendOfDeletedServiceResetsConnections(t *testing.T) {
 	e := openEngine(t)
 	ctx := t.Context()
-	n := must[*engine.Network](t)(e.EnsureNetwork(ctx, "app"))
-	service := must[*engine.Endpoint](t)(e.Inside().CreateEndpoint(ctx, engine.Endpoint{NetworkID: n.ID, Name: "web", Balanced: true}))
-	client := must[*engine.Container](t)(e.AddContainer(ctx, "client", engine.WithNetwork(n)))
-	backend := must[*engine.Container](t)(e.AddContainer(ctx, "backend", engine.WithNetwork(n, engine.WithAlias("web"))))
+	n := fixture.Must[*engine.Network](t)(e.EnsureNetwork(ctx, "app"))
+	service := fixture.Must[*engine.Endpoint](t)(e.Inside().CreateEndpoint(ctx, engine.Endpoint{NetworkID: n.ID, Name: "web", Balanced: true}))
+	client := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "client", engine.WithNetwork(n)))
+	backend := fixture.Must[*engine.Container](t)(e.AddContainer(ctx, "backend", engine.WithNetwork(n, engine.WithAlias("web"))))
 	var listener net.Listener
-	ok(t, kerneltest.Do(backend.Namespace(), func() (err error) { listener, err = net.Listen("tcp", ":80"); return err }))
+	fixture.OK(t, kerneltest.Do(backend.Namespace(), func() (err error) { listener, err = net.Listen("tcp", ":80"); return err }))
 	defer listener.Close() //nolint:errcheck // the kernel completes the handshake
 	kerneltest.WaitIdle(t, e.Inside())
 
 	var conn net.Conn
 	vip := netip.AddrPortFrom(e.Services(ctx, n.ID)[0].Addresses[0], 80)
-	ok(t, kerneltest.Do(client.Namespace(), func() (err error) { conn, err = net.DialTimeout("tcp", vip.String(), kerneltest.Limit); return err }))
+	fixture.OK(t, kerneltest.Do(client.Namespace(), func() (err error) { conn, err = net.DialTimeout("tcp", vip.String(), kerneltest.Limit); return err }))
 	defer conn.Close() //nolint:errcheck // it is reset
-	ok(t, e.Inside().DeleteEndpoint(ctx, service, false))
+	fixture.OK(t, e.Inside().DeleteEndpoint(ctx, service, false))
 	kerneltest.WaitIdle(t, e.Inside())
-	ok(t, backend.Disconnect(ctx, n))
+	fixture.OK(t, backend.Disconnect(ctx, n))
 	kerneltest.WaitIdle(t, e.Inside())
 	wantReset(t, conn)
 }
@@ -79,7 +79,7 @@ func TestBackendOfDeletedServiceResetsConnections(t *testing.T) {
 // wantReset sends a segment, and expects a reset in answer.
 func wantReset(t *testing.T, conn net.Conn) {
 	t.Helper()
-	ok(t, conn.SetDeadline(time.Now().Add(kerneltest.Limit)))
+	fixture.OK(t, conn.SetDeadline(time.Now().Add(kerneltest.Limit)))
 	_, err := io.WriteString(conn, "?")
 	if err == nil {
 		_, err = conn.Read(make([]byte, 1))

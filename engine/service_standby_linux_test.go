@@ -8,6 +8,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/portmap"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // A daemon reopens its engine when it joins or leaves a cluster, and keeps its userland proxies running meanwhile. The new
@@ -15,14 +16,14 @@ import (
 func TestPublishedServiceOutlastsItsEngine(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	lan := kerneltest.NewLan(t)
-	ok(t, kerneltest.Do(lan.Host, exec.Command("ip", "route", "add", "default", "via", kerneltest.NeighborIPv4).Run)) // the proxy needs it
+	fixture.OK(t, kerneltest.Do(lan.Host, exec.Command("ip", "route", "add", "default", "via", kerneltest.NeighborIPv4).Run)) // the proxy needs it
 	config := engine.Config{DataDir: t.TempDir(), ExecRoot: t.TempDir(), HostNamespace: lan.Host, Proxies: new(portmap.Standby)}
-	e := must[*engine.Engine](t)(engine.Open(t.Context(), config))
-	n := must[*engine.Network](t)(e.EnsureNetwork(t.Context(), "shop"))
-	backend := must[*engine.Container](t)(e.AddContainer(t.Context(), "web1", engine.WithNetwork(n, engine.WithService("web"), engine.PublishService("8080:80"))))
+	e := fixture.Must[*engine.Engine](t)(engine.Open(t.Context(), config))
+	n := fixture.Must[*engine.Network](t)(e.EnsureNetwork(t.Context(), "shop"))
+	backend := fixture.Must[*engine.Container](t)(e.AddContainer(t.Context(), "web1", engine.WithNetwork(n, engine.WithService("web"), engine.PublishService("8080:80"))))
 	t.Cleanup(func() {
 		defer e.Close()
-		ok(t, e.Inside().DeleteSandbox(context.Background(), backend.Sandbox()))
+		fixture.OK(t, e.Inside().DeleteSandbox(context.Background(), backend.Sandbox()))
 	})
 	kerneltest.Serve(t, backend.Namespace(), "web1", 80)
 	ask := func(when string) {
@@ -33,10 +34,10 @@ func TestPublishedServiceOutlastsItsEngine(t *testing.T) {
 			}
 		}
 	}
-	ok(t, e.Inside().WaitIdle(t.Context()))
+	fixture.OK(t, e.Inside().WaitIdle(t.Context()))
 	ask("at first")
 	defer config.Proxies.Hold()()
 	e.Close()
-	e = must[*engine.Engine](t)(engine.Open(t.Context(), config))
+	e = fixture.Must[*engine.Engine](t)(engine.Open(t.Context(), config))
 	ask("with the new engine")
 }

@@ -182,16 +182,6 @@ func blockedStreams() int {
 	return count
 }
 
-// waitFor waits until something is so.
-func waitFor(t *testing.T, what string, limit time.Duration, isSo func() bool) {
-	t.Helper()
-	for end := time.Now().Add(limit); !isSo(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not so after %s: %s", limit, what)
-		}
-	}
-}
-
 // dialDeaf connects clients that ask for all events, and read nothing.
 func dialDeaf(t *testing.T, client *http.Client, number int) {
 	t.Helper()
@@ -233,7 +223,7 @@ func TestDeafClientsSlowNobody(t *testing.T) {
 	reader := follow(t, client, "")
 	quiet := timed("quiet", reader)
 	dialDeaf(t, client, deaf)
-	waitFor(t, "all deaf clients block their streams", kerneltest.Limit, func() bool { return blockedStreams() == deaf })
+	kerneltest.Await(t, "all deaf clients block their streams", func() bool { return blockedStreams() == deaf })
 	beside := timed("beside", reader)
 	// The operations have ended and the streams are still blocked, so none waited for them.
 	if count := blockedStreams(); count != deaf {
@@ -244,7 +234,7 @@ func TestDeafClientsSlowNobody(t *testing.T) {
 	if err := d.handler.Close(); err != nil {
 		t.Error(err)
 	}
-	waitFor(t, "the reader's stream ends", kerneltest.Limit, func() bool {
+	kerneltest.Await(t, "the reader's stream ends", func() bool {
 		select {
 		case _, more := <-reader.events:
 			return !more
@@ -255,6 +245,6 @@ func TestDeafClientsSlowNobody(t *testing.T) {
 	if reader.err != nil {
 		t.Errorf("the reader's stream was cut: %v", reader.err)
 	}
-	waitFor(t, "the streams of deaf clients end", kerneltest.Limit, func() bool { return blockedStreams() == 0 })
+	kerneltest.Await(t, "the streams of deaf clients end", func() bool { return blockedStreams() == 0 })
 	t.Logf("all streams ended %s after Close", time.Since(start))
 }

@@ -20,16 +20,6 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// eventually polls for a condition.
-func eventually(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(kerneltest.Limit); !holds(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s", kerneltest.Limit, what)
-		}
-	}
-}
-
 func TestOpenRefuses(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	for _, instance := range []string{"", "a b", "a/b", strings.Repeat("x", 65)} {
@@ -281,7 +271,7 @@ func TestAnnounce(t *testing.T) {
 	}
 	check(t, host.Container().Announce(t.Context(), namespace, "eth0", addresses))
 	for _, ip := range addresses {
-		eventually(t, fmt.Sprintf("%s is known by its new address", ip), func() bool { return knows(ip) == moved.MAC })
+		kerneltest.Await(t, fmt.Sprintf("%s is known by its new address", ip), func() bool { return knows(ip) == moved.MAC })
 	}
 	if err := host.Container().Announce(t.Context(), namespace, "missing", addresses); !errors.Is(err, cnm.NotFound) {
 		t.Errorf("got %v, want kind %s", err, cnm.NotFound)

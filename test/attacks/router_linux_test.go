@@ -10,6 +10,7 @@ import (
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/config"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // falsePrefix is what the false router advertises.
@@ -59,10 +60,10 @@ func TestFalseRouter(t *testing.T) {
 	} {
 		t.Run(kind.name, func(t *testing.T) {
 			lan := kerneltest.NewLan(t)
-			c := must[libnetwork.NetworkController](t)(libnetwork.New(
+			c := fixture.Must[libnetwork.NetworkController](t)(libnetwork.New(
 				config.OptionHostNamespace(lan.Host), config.OptionDataDir(t.TempDir()), config.OptionExecRoot(t.TempDir())))
 			t.Cleanup(func() { end(t, c) })
-			n := must[libnetwork.Network](t)(c.NewNetwork(kind.driver, "n", "", kind.options...))
+			n := fixture.Must[libnetwork.Network](t)(c.NewNetwork(kind.driver, "n", "", kind.options...))
 			var unchecked map[string]interface{}
 			if kind.driver == "bridge" {
 				unchecked = map[string]interface{}{"com.docker.network.endpoint.source_check": "false"}

@@ -11,6 +11,7 @@ import (
 	"github.com/docker/libnetwork/config"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/test/fixture"
 	"github.com/docker/libnetwork/types"
 )
 
@@ -57,26 +58,16 @@ type scene struct {
 	heard recorder
 }
 
-func must[T any](t testing.TB) func(T, error) T {
-	return func(value T, err error) T {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return value
-	}
-}
-
 func newScene(t *testing.T, backend string, setting config.Option) *scene {
 	t.Helper()
 	lan := kerneltest.NewLan(t)
-	c := must[libnetwork.NetworkController](t)(libnetwork.New(
+	c := fixture.Must[libnetwork.NetworkController](t)(libnetwork.New(
 		config.OptionHostNamespace(lan.Host), config.OptionDataDir(t.TempDir()), config.OptionExecRoot(t.TempDir()),
 		config.OptionFirewallBackend(backend), setting))
 	t.Cleanup(func() { end(t, c) })
 	network := func(name string) libnetwork.Network {
 		options := map[string]string{"com.docker.network.bridge.name": "br-" + name}
-		return must[libnetwork.Network](t)(c.NewNetwork("bridge", name, "", libnetwork.NetworkOptionEnableIPv6(true), libnetwork.NetworkOptionDriverOpts(options)))
+		return fixture.Must[libnetwork.Network](t)(c.NewNetwork("bridge", name, "", libnetwork.NetworkOptionEnableIPv6(true), libnetwork.NetworkOptionDriverOpts(options)))
 	}
 	one, two := network("one"), network("two")
 	machine := func(path, link, ipv4, ipv6 string) *box {
@@ -129,8 +120,8 @@ func end(t *testing.T, c libnetwork.NetworkController) {
 // join makes a container in a network and returns the path of its namespace.
 func join(t *testing.T, c libnetwork.NetworkController, n libnetwork.Network, name string, options map[string]interface{}, ports ...types.PortBinding) string {
 	t.Helper()
-	sb := must[libnetwork.Sandbox](t)(c.NewSandbox(name, libnetwork.OptionPortMapping(ports)))
-	ep := must[libnetwork.Endpoint](t)(n.CreateEndpoint(name, libnetwork.EndpointOptionGeneric(options)))
+	sb := fixture.Must[libnetwork.Sandbox](t)(c.NewSandbox(name, libnetwork.OptionPortMapping(ports)))
+	ep := fixture.Must[libnetwork.Endpoint](t)(n.CreateEndpoint(name, libnetwork.EndpointOptionGeneric(options)))
 	if err := ep.Join(sb); err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +131,7 @@ func join(t *testing.T, c libnetwork.NetworkController, n libnetwork.Network, na
 func attach(t *testing.T, c libnetwork.NetworkController, n libnetwork.Network, name string, options map[string]interface{}, ports ...types.PortBinding) *box {
 	t.Helper()
 	path := join(t, c, n, name, options, ports...)
-	iface := must[libnetwork.Endpoint](t)(n.EndpointByName(name)).Info().Iface()
+	iface := fixture.Must[libnetwork.Endpoint](t)(n.EndpointByName(name)).Info().Iface()
 	ipv4, _ := netip.AddrFromSlice(iface.Address().IP.To4())
 	ipv6, _ := netip.AddrFromSlice(iface.AddressIPv6().IP)
 	return &box{path, kerneltest.NewTap(t, path, "eth0"), ipv4, ipv6}
@@ -210,14 +201,12 @@ func (b *box) say(t *testing.T, from uint16, to netip.AddrPort, text string) {
 
 // eventually reports whether a condition comes true within the time.
 func eventually(limit time.Duration, is func() bool) bool {
-	for end := time.Now().Add(limit); ; time.Sleep(5 * time.Millisecond) {
+	for range kerneltest.Poll(limit) {
 		if is() {
 			return true
 		}
-		if time.Now().After(end) {
-			return false
-		}
 	}
+	return false
 }
 
 // linkLocal is the address that a link has by itself (RFC 4291 appendix A).

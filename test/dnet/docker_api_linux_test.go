@@ -11,6 +11,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 const dockerAPISetting = "[dnet]\ndockerapi = true\n"
@@ -39,12 +40,12 @@ func TestDockerAPISocket(t *testing.T) {
 	}
 	m.stop(syscall.SIGTERM)
 
-	must(t, os.MkdirAll(m.dockerAPI(), 0o755)) // as Docker does for a container that mounts it too early
+	fixture.OK(t, os.MkdirAll(m.dockerAPI(), 0o755)) // as Docker does for a container that mounts it too early
 	m.settings = dockerAPISetting
 	m.start()
 	for range 600 {
 		conn, err := net.Dial("unix", m.dockerAPI())
-		must(t, err)
+		fixture.OK(t, err)
 		t.Cleanup(func() { _ = conn.Close() })
 		_, _ = conn.Write([]byte("GET /events HTTP/1.1\r\nHost: docker\r\n\r\n")) // most are refused
 	}

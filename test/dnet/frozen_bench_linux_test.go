@@ -14,6 +14,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 	"github.com/docker/libnetwork/test/fixture/testhost"
 	"github.com/docker/libnetwork/test/stats"
 )
@@ -33,9 +34,9 @@ func BenchmarkGoalFrozenMember(b *testing.B) {
 			if sick < 0 {
 				b.Fatalf("etcd has no %s", role)
 			}
-			must(b, disks[sick].Hang(b))
+			fixture.OK(b, disks[sick].Hang(b))
 			took := timeStarts(slices.Delete(slices.Clone(hosts), sick, sick+1), starts)
-			must(b, disks[sick].Resume())
+			fixture.OK(b, disks[sick].Resume())
 			b.Logf("the %s's disk hangs; the first starts take %v", role, took[:6])
 			worst, ratio := slices.Max(took), float64(stats.Median(took))/float64(healthy)
 			b.ReportMetric(worst.Seconds(), "s-slowest-"+role)
@@ -99,9 +100,9 @@ func (m *machine) etcdMetric(name string) float64 {
 	m.t.Helper()
 	dir := membership.Directory(filepath.Join(m.folder, "data", "cluster"))
 	host, err := dir.Load()
-	must(m.t, err)
+	fixture.OK(m.t, err)
 	configuration, err := dir.TLS()
-	must(m.t, err)
+	fixture.OK(m.t, err)
 	configuration.NextProtos = []string{"http/1.1"}
 	dial := func(ctx context.Context, network, address string) (conn net.Conn, err error) {
 		err = kerneltest.Do(m.host, func() (err error) {
@@ -112,11 +113,11 @@ func (m *machine) etcdMetric(name string) float64 {
 	}
 	client := http.Client{Timeout: kerneltest.Limit, Transport: &http.Transport{TLSClientConfig: configuration, DialContext: dial, DisableKeepAlives: true}}
 	reply, err := client.Get(fmt.Sprintf("https://%s:%d/metrics", host.Address, membership.StorePort))
-	must(m.t, err)
+	fixture.OK(m.t, err)
 	defer reply.Body.Close() //nolint:errcheck // read only
 	_, rest, _ := strings.Cut(read(m.t, reply.Body), "\netcd_server_"+name+" ")
 	text, _, _ := strings.Cut(rest, "\n")
 	value, err := strconv.ParseFloat(text, 64)
-	must(m.t, err)
+	fixture.OK(m.t, err)
 	return value
 }

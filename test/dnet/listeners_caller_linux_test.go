@@ -23,6 +23,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // caller sends requests to one listener with one credential. Each returns nil if it is served.
@@ -84,7 +85,7 @@ func presenting(certificate tls.Certificate) *tls.Config {
 // do sends an HTTP request, and returns the reply as an error unless its status is 200.
 func (c *caller) do(config *tls.Config, method, url, body string) error {
 	request, err := http.NewRequestWithContext(c.ctx, method, url, strings.NewReader(body))
-	must(c.t, err)
+	fixture.OK(c.t, err)
 	if c.token != "" {
 		request.Header.Set("Authorization", "Bearer "+c.token)
 	}
@@ -127,9 +128,9 @@ func (c *caller) join() error {
 
 func (c *caller) renew() error {
 	request, _, err := ca.Request()
-	must(c.t, err)
+	fixture.OK(c.t, err)
 	body, err := json.Marshal(map[string][]byte{"request": request})
-	must(c.t, err)
+	fixture.OK(c.t, err)
 	return c.https(c.cluster, http.MethodPost, "/renew", string(body))
 }
 
@@ -139,7 +140,7 @@ func (c *caller) tunnel() error { return c.https(c.cluster, http.MethodConnect, 
 func (c *caller) store() *grpc.ClientConn {
 	dial := func(ctx context.Context, address string) (net.Conn, error) { return c.dial(ctx, "tcp", address) }
 	conn, err := grpc.NewClient("passthrough:///"+c.address, grpc.WithContextDialer(dial), grpc.WithTransportCredentials(credentials.NewTLS(presenting(c.cluster))))
-	must(c.t, err)
+	fixture.OK(c.t, err)
 	context.AfterFunc(c.ctx, func() { _ = conn.Close() })
 	return conn
 }
@@ -252,9 +253,9 @@ func (c *caller) allocate(conn net.PacketConn) error {
 		TURNServerAddr: c.address, Conn: conn, Username: c.user, Password: c.password,
 		LoggerFactory: &logging.DefaultLoggerFactory{Writer: io.Discard},
 	})
-	must(c.t, err)
+	fixture.OK(c.t, err)
 	defer client.Close()
-	must(c.t, client.Listen())
+	fixture.OK(c.t, client.Listen())
 	allocation, err := client.Allocate()
 	if err == nil {
 		_ = allocation.Close() // the host itself replaces it anyway

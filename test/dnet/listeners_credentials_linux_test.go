@@ -15,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cluster/nat/relay"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // role names a column of the table of listeners.
@@ -56,19 +57,19 @@ type apiAuthority struct {
 
 func newAPIAuthority(t *testing.T, folder string) apiAuthority {
 	authority, err := ca.New()
-	must(t, err)
+	fixture.OK(t, err)
 	own, _, err := authority.PEM()
-	must(t, err)
+	fixture.OK(t, err)
 	request, key, err := ca.Request()
-	must(t, err)
+	fixture.OK(t, err)
 	certificate, err := authority.Issue(request, ca.Host{ID: "api", Address: netip.MustParseAddr("192.0.2.1")})
-	must(t, err)
+	fixture.OK(t, err)
 	api := apiAuthority{Authority: authority}
 	api.operator, err = tls.X509KeyPair(certificate, key)
-	must(t, err)
+	fixture.OK(t, err)
 	for flag, content := range map[string][]byte{"tlscacert": own, "tlscert": certificate, "tlskey": key} {
 		file := filepath.Join(folder, flag)
-		must(t, os.WriteFile(file, content, 0o600))
+		fixture.OK(t, os.WriteFile(file, content, 0o600))
 		api.flags = append(api.flags, "--"+flag, file)
 	}
 	return api
@@ -80,9 +81,9 @@ func newAPIAuthority(t *testing.T, folder string) apiAuthority {
 func (l *listening) collectCredentials(t *testing.T, api apiAuthority, revoked []string) map[role]credential {
 	m := l.member
 	authority, err := membership.In(m.folder + "/data").Authority()
-	must(t, err)
+	fixture.OK(t, err)
 	other, err := ca.New()
-	must(t, err)
+	fixture.OK(t, err)
 	invite := func(flags ...string) string {
 		return secretOf(t, joinLine(t, m.dnet(append([]string{"cluster", "token"}, flags...)...)))
 	}
@@ -114,7 +115,7 @@ func (l *listening) collectCredentials(t *testing.T, api apiAuthority, revoked [
 
 func secretOf(t *testing.T, joinCommand []string) string {
 	token, err := ca.ParseToken(joinCommand[len(joinCommand)-1])
-	must(t, err)
+	fixture.OK(t, err)
 	return token.Secret.String()
 }
 
@@ -122,7 +123,7 @@ func secretOf(t *testing.T, joinCommand []string) string {
 func (l *listening) credentialOf(t *testing.T, m *machine, token string) credential {
 	folder := membership.In(m.folder + "/data")
 	certificate, err := tls.LoadX509KeyPair(folder.CertificateFile(), folder.KeyFile())
-	must(t, err)
+	fixture.OK(t, err)
 	c := credential{cluster: certificate, api: certificate, token: token, page: token, user: certificate.Leaf.Subject.CommonName}
 	m.await("its password for the relay", func() error {
 		config, err := relay.Directory(l.member.folder + "/run/relay").Read()
@@ -147,6 +148,6 @@ func reissue(t *testing.T, original tls.Certificate, by *ca.Authority, end time.
 		parent, signer = own.Leaf, own.PrivateKey.(crypto.Signer)
 	}
 	der, err := x509.CreateCertificate(rand.Reader, &template, parent, template.PublicKey, signer)
-	must(t, err)
+	fixture.OK(t, err)
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: original.PrivateKey}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/nat/relay"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // The ports that the test chooses for the optional listeners.
@@ -120,10 +121,10 @@ func newListening(t *testing.T) *listening {
 	t.Cleanup(func() { _, _ = l.worker.try("cluster", "leave", "--force") })
 	api := newAPIAuthority(t, m.folder)
 	m.settings += dockerAPISetting
-	must(t, os.Chmod(m.folder, 0o755)) //nolint:gosec // the socket must protect itself
+	fixture.OK(t, os.Chmod(m.folder, 0o755)) //nolint:gosec // the socket must protect itself
 	l.restartWith(m, append(api.flags, "-H", fmt.Sprint("tcp://0.0.0.0:", apiPort))...)
 	token := filepath.Join(l.administrator.folder, "token")
-	must(t, os.WriteFile(token, []byte(apiToken), 0o600))
+	fixture.OK(t, os.WriteFile(token, []byte(apiToken), 0o600))
 	l.restartWith(l.administrator, "--token-file", token, "-H", fmt.Sprint("tcp://127.0.0.1:", tokenPort))
 
 	line := joinLine(t, m.dnet("cluster", "init"))
@@ -191,7 +192,7 @@ func (l *listening) publishFloating() {
 // wantListenersHidden checks that no listener answers at the floating address. The API is bound to all addresses.
 func (l *listening) wantListenersHidden(t *testing.T) {
 	c := l.caller(t, ofOperator, apiPort)
-	must(t, c.askAPI())
+	fixture.OK(t, c.askAPI())
 	for _, port := range []uint16{apiPort, membership.JoinPort, membership.StorePort, membership.PeerPort, relay.Port} {
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		if _, err := c.dial(ctx, "tcp", hostPort(floating4, port)); err == nil {
@@ -205,7 +206,7 @@ func (l *listening) wantListenersHidden(t *testing.T) {
 func (l *listening) wantWatchToEndAtRemoval(t *testing.T) {
 	c := l.caller(t, ofAdministrator, membership.StorePort)
 	watch, err := c.openWatch()
-	must(t, err)
+	fixture.OK(t, err)
 	m := l.member
 	m.dnet("cluster", "rm", "--force", "rack3")
 	m.dnet("network", "create", "--driver", "overlay", "secret")
@@ -239,11 +240,4 @@ func posting(path string) func(*caller) error {
 
 func getting(path string) func(*caller) error {
 	return func(c *caller) error { return c.https(c.cluster, http.MethodGet, path, "") }
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

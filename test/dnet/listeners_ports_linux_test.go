@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // portsWithoutRequests returns the open ports that the table of requests leaves out, each with what protects it.
@@ -73,7 +75,7 @@ func TestListenersInSource(t *testing.T) {
 	listens := regexp.MustCompile(`\.(Listen(Packet)?\((\w+(\.\w+\(\))?, )?("(tcp|udp)|network,)|Listen(TCP|UDP|AndServe\w*)\(|Listen\(int\()`)
 	found, known := make(map[string]bool), listeningDirectories()
 	tree := os.DirFS("../..")
-	must(t, fs.WalkDir(tree, ".", func(path string, entry fs.DirEntry, err error) error {
+	fixture.OK(t, fs.WalkDir(tree, ".", func(path string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err

@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // The only host of a cluster needs no open port until it invites another. The cluster then knows that host by its login too.
@@ -21,7 +23,7 @@ func TestOneServerGrows(t *testing.T) {
 	run(t, first.host, "nft", "delete table inet own")
 	second.dnet(joinLine(t, first.dnet("cluster", "token"))...)
 	id := second.dnet("info", "--format", "{{.ControllerID}}")
-	must(t, os.WriteFile(first.folder+"/data/logins", []byte(id+" deploy@third:2222\n"), 0o600))
+	fixture.OK(t, os.WriteFile(first.folder+"/data/logins", []byte(id+" deploy@third:2222\n"), 0o600))
 	first.says("rack2 deploy@third:2222", "cluster", "ls", "--format", "{{.Name}} {{.Login}}")
 
 	first.refuse("--force", "cluster", "rm", "deploy@third:2222")

@@ -22,6 +22,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/binaries"
+	"github.com/docker/libnetwork/test/fixture"
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
@@ -65,18 +66,18 @@ func newMachine(t testing.TB) *machine {
 	})
 	var err error
 	m.client, err = client.New("unix://" + m.socket)
-	ok(t, err)
+	fixture.OK(t, err)
 	t.Cleanup(m.client.Close)
 	_, err = m.client.CreateNetwork(t.Context(), httpapi.NetworkCreate{
 		Name: "web", IPv4Conf: []httpapi.IPAMConfig{{PreferredPool: "10.88.0.0/24"}},
 	})
-	ok(t, err)
+	fixture.OK(t, err)
 	_, err = m.client.CreateSandbox(t.Context(), httpapi.SandboxCreate{ContainerID: "peer"})
-	ok(t, err)
+	fixture.OK(t, err)
 	ep, err := m.client.Connect(t.Context(), "web", httpapi.NetworkConnect{Container: "peer"})
-	ok(t, err)
+	fixture.OK(t, err)
 	sb, err := m.client.Sandbox(t.Context(), "peer")
-	ok(t, err)
+	fixture.OK(t, err)
 	m.peer, m.peerKey = ep.Addresses[0].Addr(), sb.Key
 	kerneltest.Serve(t, m.peerKey, "peer", 80)
 	m.before = m.picture()
@@ -105,22 +106,22 @@ func (m *machine) stop() {
 func (m *machine) picture() string {
 	m.t.Helper()
 	host, err := kernel.Open(kernel.Options{HostNamespace: m.lan.Host, Instance: "picture"})
-	ok(m.t, err)
+	fixture.OK(m.t, err)
 	defer host.Close() //nolint:errcheck // read only
 	text := kerneltest.Snapshot(m.t, host, "", m.peerKey)
 	ruleset := exec.Command("nft", "list", "ruleset")
-	ok(m.t, kerneltest.Do(m.lan.Host, func() error {
+	fixture.OK(m.t, kerneltest.Do(m.lan.Host, func() error {
 		out, err := ruleset.CombinedOutput()
 		text += string(out)
 		return err
 	}))
 	for _, pattern := range []string{"run/netns/*", "run/sandboxes/*/*"} {
 		paths, err := filepath.Glob(filepath.Join(m.folder, pattern))
-		ok(m.t, err)
+		fixture.OK(m.t, err)
 		text += fmt.Sprintln(paths)
 	}
 	endpoints, err := m.client.Endpoints(context.Background(), client.EndpointFilter{})
-	ok(m.t, err)
+	fixture.OK(m.t, err)
 	for _, ep := range endpoints {
 		text += fmt.Sprintln(ep.Name, ep.Network, ep.Container, ep.Addresses)
 	}
@@ -186,15 +187,15 @@ func newContainer(t testing.TB, runtime []string, id, script string, annotations
 	c := &container{t: t, runtime: runtime, id: id, bundle: t.TempDir(), output: filepath.Join(t.TempDir(), "output")}
 	bin := filepath.Join(c.bundle, "rootfs", "bin")
 	for _, folder := range []string{bin, filepath.Join(c.bundle, "rootfs", "proc"), filepath.Join(c.bundle, "rootfs", "etc"), filepath.Join(c.bundle, "rootfs", "dev")} {
-		ok(t, os.MkdirAll(folder, 0o755))
+		fixture.OK(t, os.MkdirAll(folder, 0o755))
 	}
 	busybox, err := exec.LookPath("busybox")
-	ok(t, err)
+	fixture.OK(t, err)
 	content, err := os.ReadFile(busybox)
-	ok(t, err)
-	ok(t, os.WriteFile(filepath.Join(bin, "busybox"), content, 0o755))
+	fixture.OK(t, err)
+	fixture.OK(t, os.WriteFile(filepath.Join(bin, "busybox"), content, 0o755))
 	for _, name := range []string{"sh", "ping", "cat", "httpd", "sleep", "wget", "ip", "hostname", "nslookup"} {
-		ok(t, os.Symlink("busybox", filepath.Join(bin, name)))
+		fixture.OK(t, os.Symlink("busybox", filepath.Join(bin, name)))
 	}
 	annotations = maps.Clone(annotations)
 	if annotations == nil {
@@ -222,8 +223,8 @@ func newContainer(t testing.TB, runtime []string, id, script string, annotations
 		change(spec)
 	}
 	text, err := json.Marshal(spec)
-	ok(t, err)
-	ok(t, os.WriteFile(filepath.Join(c.bundle, "config.json"), text, 0o600))
+	fixture.OK(t, err)
+	fixture.OK(t, os.WriteFile(filepath.Join(c.bundle, "config.json"), text, 0o600))
 	t.Cleanup(func() { _ = c.command("delete", "--force", id).Run() })
 	return c
 }
@@ -239,7 +240,7 @@ func (c *container) command(arguments ...string) *exec.Cmd {
 func (c *container) run() error {
 	c.t.Helper()
 	output, err := os.OpenFile(c.output, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	ok(c.t, err)
+	fixture.OK(c.t, err)
 	defer output.Close() //nolint:errcheck // the container's
 	command := c.command("run", "--detach", "--bundle", c.bundle, c.id)
 	command.Stdout, command.Stderr = output, output
@@ -281,12 +282,5 @@ func (c *container) remove() {
 // await tries for some seconds.
 func await(t testing.TB, what string, try func() error) {
 	t.Helper()
-	ok(t, testhost.Await(kerneltest.Limit, what, try))
-}
-
-func ok(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.OK(t, testhost.Await(kerneltest.Limit, what, try))
 }

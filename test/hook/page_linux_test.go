@@ -12,19 +12,20 @@ import (
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/config"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // fragments are the pieces of bundles on the page for users, in its order.
 func fragments(t *testing.T) []*specs.Spec {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/runtimes/oci-hook.md")
-	ok(t, err)
+	fixture.OK(t, err)
 	var out []*specs.Spec
 	for _, block := range regexp.MustCompile("(?s)```json\n(.*?)```").FindAllSubmatch(page, -1) {
 		decoder := json.NewDecoder(bytes.NewReader(block[1]))
 		decoder.DisallowUnknownFields()
 		fragment := new(specs.Spec)
-		ok(t, decoder.Decode(fragment))
+		fixture.OK(t, decoder.Decode(fragment))
 		out = append(out, fragment)
 	}
 	if len(out) != 3 {
@@ -72,7 +73,7 @@ func TestFragmentsOfThePage(t *testing.T) {
 		delete(spec.Annotations, "dnet.publish")
 	})
 	for _, name := range []string{"resolv.conf", "hosts"} {
-		ok(t, os.WriteFile(c.bundle+"/"+name, nil, 0o644))
+		fixture.OK(t, os.WriteFile(c.bundle+"/"+name, nil, 0o644))
 	}
 	if err := c.run(); err != nil {
 		t.Fatalf("%v: %s", err, c.said())
@@ -87,11 +88,11 @@ func TestOldHookOfThePage(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	page := fragments(t)
 	controller, err := libnetwork.New(config.OptionHostNamespace(kerneltest.NewNamespace(t)), config.OptionDataDir(t.TempDir()), config.OptionAnnounce(0, 0))
-	ok(t, err)
+	fixture.OK(t, err)
 	t.Cleanup(controller.Stop)
 	sandbox, err := controller.NewSandbox("box", libnetwork.OptionUseExternalKey())
-	ok(t, err)
-	t.Cleanup(func() { ok(t, sandbox.Delete()) })
+	fixture.OK(t, err)
+	t.Cleanup(func() { fixture.OK(t, sandbox.Delete()) })
 	c := newContainer(t, runtimes()[0], "box", "echo it runs; sleep 60", nil, func(spec *specs.Spec) {
 		spec.Hooks = page[2].Hooks
 		h := &spec.Hooks.Prestart[0] //nolint:staticcheck // deprecated, and what engines of 2017 write

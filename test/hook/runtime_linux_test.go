@@ -15,6 +15,7 @@ import (
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // forms are the two kinds of hook that attach can be.
@@ -72,10 +73,10 @@ func TestContainerGetsItsNetworks(t *testing.T) {
 			t.Fatalf("%v: %s", err, c.said())
 		}
 		c.says("reached by name", "nameserver 127.0.0.11", "10.88.0.77\tbox-host", "no such name")
-		ok(t, kerneltest.Ping(m.peerKey, netip.MustParseAddr("10.88.0.77")))
+		fixture.OK(t, kerneltest.Ping(m.peerKey, netip.MustParseAddr("10.88.0.77")))
 		await(t, "the published port", func() error { return visit(m, 8080) })
 		found, err := m.client.Resolve(t.Context(), "peer", "store")
-		ok(t, err)
+		fixture.OK(t, err)
 		if len(found.Answers) != 1 || found.Answers[0] != "10.88.0.77" {
 			t.Errorf("the alias has the addresses %q", found.Answers)
 		}
@@ -109,10 +110,10 @@ func TestFilesOfTheBundle(t *testing.T) {
 			for i := range 2 { // the second time over the files of the first
 				for _, name := range []string{"resolv.conf", "hosts"} {
 					file, err := os.OpenFile(filepath.Join(c.bundle, name), os.O_CREATE, 0o644)
-					ok(t, err)
-					ok(t, file.Close())
+					fixture.OK(t, err)
+					fixture.OK(t, file.Close())
 				}
-				ok(t, os.RemoveAll(c.output))
+				fixture.OK(t, os.RemoveAll(c.output))
 				if err := c.run(); err != nil {
 					t.Fatalf("%d: %v: %s", i, err, c.said())
 				}
@@ -128,7 +129,7 @@ func TestFilesOfTheBundle(t *testing.T) {
 func TestSeveralNetworks(t *testing.T) {
 	m := newMachine(t)
 	_, err := m.client.CreateNetwork(t.Context(), network("back", "10.89.0.0/24"))
-	ok(t, err)
+	fixture.OK(t, err)
 	m.before = m.picture()
 	c := newContainer(t, runtimes()[0], "box", "ip -4 address; ip route; hostname; sleep 60", nil, func(spec *specs.Spec) {
 		spec.Hooks.CreateRuntime = []specs.Hook{m.call("attach", "--network", "web", "--network", "back:ip=10.89.0.5", "-name", "two")}
@@ -139,7 +140,7 @@ func TestSeveralNetworks(t *testing.T) {
 	}
 	c.says("10.88.0.", "10.89.0.5/24", "default via 10.88.0.1", "box-host")
 	endpoints, err := m.client.Endpoints(t.Context(), client.EndpointFilter{Container: "box"})
-	ok(t, err)
+	fixture.OK(t, err)
 	if len(endpoints) != 2 || endpoints[0].Name != "two" || endpoints[1].Name != "two" {
 		t.Errorf("endpoints %+v", endpoints)
 	}
@@ -197,19 +198,19 @@ func TestRuntimeIsKilled(t *testing.T) {
 			m := newMachine(t)
 			// The hook behind ours holds the runtime up until the test is over.
 			gate := filepath.Join(t.TempDir(), "gate")
-			ok(t, syscall.Mkfifo(gate, 0o600))
+			fixture.OK(t, syscall.Mkfifo(gate, 0o600))
 			held, err := os.OpenFile(gate, os.O_RDWR, 0)
-			ok(t, err)
+			fixture.OK(t, err)
 			defer held.Close() //nolint:errcheck // nothing to lose
 			c := newContainer(t, runtime, "box", "sleep 60", map[string]string{"dnet.network": "web", "dnet.publish": "8080:80"}, func(spec *specs.Spec) {
 				spec.Hooks.CreateRuntime = []specs.Hook{m.call("attach"), {Path: "/bin/sh", Args: []string{"sh", "-c", "read line <" + gate}}}
 			})
 			command := c.command("run", "--bundle", c.bundle, c.id)
 			output, err := os.Create(c.output)
-			ok(t, err)
+			fixture.OK(t, err)
 			defer output.Close() //nolint:errcheck // nothing to lose
 			command.Stdout, command.Stderr = output, output
-			ok(t, command.Start())
+			fixture.OK(t, command.Start())
 			var pid string
 			await(t, "the sandbox", func() error {
 				sb, err := m.client.Sandbox(t.Context(), "box")
@@ -219,7 +220,7 @@ func TestRuntimeIsKilled(t *testing.T) {
 				pid, _ = sb.Labels["oci.pid"].(string)
 				return err
 			})
-			ok(t, command.Process.Kill())
+			fixture.OK(t, command.Process.Kill())
 			_ = command.Wait()
 			state := fmt.Sprintf(`{"ociVersion":"1.0.2","id":"box","status":"stopped","bundle":%q}`, c.bundle)
 			for i := range 2 {
@@ -229,7 +230,7 @@ func TestRuntimeIsKilled(t *testing.T) {
 			}
 			m.wantClean()
 			_, err = held.WriteString("go on\n")
-			ok(t, err)
+			fixture.OK(t, err)
 			_ = c.command("delete", "--force", c.id).Run()
 			endProcess(t, pid)
 		})
@@ -262,7 +263,7 @@ func TestNothingOutlivesTheContainer(t *testing.T) {
 			c := newContainer(t, runtimes()[1], "box", "echo it runs; sleep 60", map[string]string{"dnet.network": "web", "dnet.publish": "8080:80"}, func(spec *specs.Spec) {
 				spec.Hooks.CreateRuntime = []specs.Hook{m.call("attach")}
 			})
-			ok(t, c.run())
+			fixture.OK(t, c.run())
 			c.says("it runs")
 			if down {
 				m.stop()
@@ -294,11 +295,11 @@ func TestTheSameContainerAgain(t *testing.T) {
 		})
 	}
 	first := box(false)
-	ok(t, first.run())
+	fixture.OK(t, first.run())
 	first.says("it runs")
 	// While it lives its place is not free.
 	state, err := first.command("state", "box").Output()
-	ok(t, err)
+	fixture.OK(t, err)
 	if out, err := m.hook(string(state), "attach"); err == nil || !strings.Contains(out, "has a sandbox already") {
 		t.Errorf("a second attach: %v: %s", err, out)
 	}
@@ -324,12 +325,12 @@ func TestTheSameIDOfAnotherRuntime(t *testing.T) {
 		})
 	}
 	first, second := box("/run/runc"), box("/run/other")
-	ok(t, first.run())
+	fixture.OK(t, first.run())
 	first.says("it runs")
 	if err := second.run(); err == nil || !strings.Contains(second.said(), "has a sandbox already") {
 		t.Errorf("%v: %s", err, second.said())
 	}
-	ok(t, kerneltest.Ping(m.peerKey, netip.MustParseAddr("10.88.0.77")))
+	fixture.OK(t, kerneltest.Ping(m.peerKey, netip.MustParseAddr("10.88.0.77")))
 	first.remove()
 	m.wantClean()
 }
@@ -366,7 +367,7 @@ func measureHooks(t *testing.B) {
 				}
 			})
 			start := time.Now()
-			ok(t, c.run())
+			fixture.OK(t, c.run())
 			took[with] += time.Since(start)
 			c.remove()
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/docker/libnetwork/config"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 func network(name, subnet string) httpapi.NetworkCreate {
@@ -22,19 +23,19 @@ func TestSetKeyOfALibraryUser(t *testing.T) {
 	everywhere(t, func(t *testing.T, runtime []string, add func(*specs.Hooks, specs.Hook)) {
 		kerneltest.RequireRoot(t)
 		folder, err := os.MkdirTemp("/run", "setkey")
-		ok(t, err)
-		t.Cleanup(func() { ok(t, os.RemoveAll(folder)) })
+		fixture.OK(t, err)
+		t.Cleanup(func() { fixture.OK(t, os.RemoveAll(folder)) })
 		controller, err := libnetwork.New(config.OptionHostNamespace(kerneltest.NewNamespace(t)), config.OptionDataDir(t.TempDir()),
 			config.OptionExecRoot(folder), config.OptionAnnounce(0, 0))
-		ok(t, err)
+		fixture.OK(t, err)
 		t.Cleanup(controller.Stop)
 		n, err := controller.NewNetwork("bridge", "web", "")
-		ok(t, err)
+		fixture.OK(t, err)
 		sandbox, err := controller.NewSandbox("box", libnetwork.OptionUseExternalKey())
-		ok(t, err)
+		fixture.OK(t, err)
 		ep, err := n.CreateEndpoint("box")
-		ok(t, err)
-		ok(t, ep.Join(sandbox))
+		fixture.OK(t, err)
+		fixture.OK(t, ep.Join(sandbox))
 		gateway := ep.Info().Gateway()
 		c := newContainer(t, runtime, "box", "ping -c 1 -W 5 "+gateway.String()+" && echo reached; sleep 60", nil, func(spec *specs.Spec) {
 			add(spec.Hooks, specs.Hook{
@@ -47,8 +48,8 @@ func TestSetKeyOfALibraryUser(t *testing.T) {
 		}
 		c.says("reached")
 		c.remove()
-		ok(t, sandbox.Delete())
-		ok(t, n.Delete())
+		fixture.OK(t, sandbox.Delete())
+		fixture.OK(t, n.Delete())
 		// The daemon does not wait for the key any more: the hook fails, and so does
 		// the container.
 		if err := c.run(); err == nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // first is a process that plays the first one of a container, in a namespace of its own.
@@ -35,9 +36,9 @@ func newFirst(t *testing.T, id string, annotations string) *first {
 	t.Helper()
 	command := exec.Command("sleep", "60")
 	command.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
-	ok(t, kerneltest.StartChild(command))
+	fixture.OK(t, kerneltest.StartChild(command))
 	bundle := t.TempDir()
-	ok(t, os.WriteFile(filepath.Join(bundle, "config.json"), []byte(`{"root":{"path":"rootfs"}}`), 0o600))
+	fixture.OK(t, os.WriteFile(filepath.Join(bundle, "config.json"), []byte(`{"root":{"path":"rootfs"}}`), 0o600))
 	f := &first{t: t, command: command, bundle: bundle, state: fmt.Sprintf(
 		`{"ociVersion":"1.0.2","id":%q,"status":"creating","pid":%d,"bundle":%q,"annotations":%s}`, id, command.Process.Pid, bundle, annotations)}
 	t.Cleanup(f.end)
@@ -72,7 +73,7 @@ func TestHookIsKilled(t *testing.T) {
 		command := exec.Command(program(t, "dnet-hook"), "attach")
 		command.Env = []string{"DNET_HOST=unix://" + m.socket}
 		command.Stdin = strings.NewReader(f.state)
-		ok(t, command.Start())
+		fixture.OK(t, command.Start())
 		time.Sleep(time.Duration(i) * time.Millisecond)
 		_ = command.Process.Kill()
 		if command.Wait() != nil {
@@ -102,9 +103,9 @@ func TestDaemonIsKilled(t *testing.T) {
 		command := exec.Command(program(t, "dnet-hook"), "attach")
 		command.Env = []string{"DNET_HOST=unix://" + m.socket}
 		command.Stdin = strings.NewReader(f.state)
-		ok(t, command.Start())
+		fixture.OK(t, command.Start())
 		time.Sleep(time.Duration(2+i) * time.Millisecond)
-		ok(t, m.daemon.Process.Kill())
+		fixture.OK(t, m.daemon.Process.Kill())
 		_ = m.daemon.Wait()
 		attached := command.Wait() == nil
 		m.start()
@@ -131,7 +132,7 @@ func TestSignalsTakeBack(t *testing.T) {
 	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		path := filepath.Join(t.TempDir(), "s")
 		listener, err := net.Listen("unix", path)
-		ok(t, err)
+		fixture.OK(t, err)
 		asked, looked := make(chan struct{}, 1), make(chan struct{}, 1)
 		slow := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.Method == http.MethodPost {
@@ -150,15 +151,15 @@ func TestSignalsTakeBack(t *testing.T) {
 		command.Stdin = strings.NewReader(f.state)
 		var said bytes.Buffer
 		command.Stderr = &said
-		ok(t, command.Start())
+		fixture.OK(t, command.Start())
 		<-asked
 		start := time.Now()
-		ok(t, command.Process.Signal(signal))
+		fixture.OK(t, command.Process.Signal(signal))
 		err = command.Wait()
 		if command.ProcessState.ExitCode() != httpapi.ExitCode(cnm.Timeout) || strings.Count(said.String(), "\n") != 1 || len(looked) != 1 || time.Since(start) > kerneltest.Limit {
 			t.Errorf("%v: after %v %v, looked %d times: %s", signal, time.Since(start), err, len(looked), &said)
 		}
-		ok(t, slow.Close())
+		fixture.OK(t, slow.Close())
 		group.Wait()
 		f.end()
 	}
@@ -171,18 +172,18 @@ func TestSharedNamespace(t *testing.T) {
 	if out, err := m.hook(f.state, "attach"); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	ok(t, kerneltest.Ping(f.namespace(), m.peer))
+	fixture.OK(t, kerneltest.Ping(f.namespace(), m.peer))
 	second := strings.Replace(f.state, `"one"`, `"two"`, 1)
 	out, err := m.hook(second, "attach")
 	if err == nil || strings.Count(out, "\n") != 1 {
 		t.Errorf("%v: %s", err, out)
 	}
 	t.Log(out)
-	ok(t, kerneltest.Ping(f.namespace(), m.peer))
+	fixture.OK(t, kerneltest.Ping(f.namespace(), m.peer))
 	if out, err := m.hook(second, "detach"); err != nil {
 		t.Errorf("%v: %s", err, out)
 	}
-	ok(t, kerneltest.Ping(f.namespace(), m.peer))
+	fixture.OK(t, kerneltest.Ping(f.namespace(), m.peer))
 	if out, err := m.hook(f.state, "detach"); err != nil {
 		t.Errorf("%v: %s", err, out)
 	}
@@ -203,7 +204,7 @@ func TestUserNamespace(t *testing.T) {
 			})
 			// The folders of tests are closed to others.
 			for folder := c.bundle; folder != os.TempDir(); folder = filepath.Dir(folder) {
-				ok(t, os.Chmod(folder, 0o755))
+				fixture.OK(t, os.Chmod(folder, 0o755))
 			}
 			if err := c.run(); err != nil {
 				t.Fatalf("%v: %s", err, c.said())
@@ -220,18 +221,18 @@ func TestContainersDiskIsFull(t *testing.T) {
 	m := newMachine(t)
 	f := newFirst(t, "box", `{"dnet.network":"web","dnet.files":"rootfs"}`)
 	root := filepath.Join(f.bundle, "rootfs")
-	ok(t, os.Mkdir(root, 0o755))
-	ok(t, syscall.Mount("tmpfs", root, "tmpfs", 0, "size=16k"))
-	t.Cleanup(func() { ok(t, syscall.Unmount(root, syscall.MNT_DETACH)) })
-	ok(t, os.Mkdir(filepath.Join(root, "etc"), 0o755))
-	ok(t, os.WriteFile(filepath.Join(root, "etc", "resolv.conf"), []byte("mine"), 0o644))
-	ok(t, os.WriteFile(filepath.Join(root, "etc", "hosts"), []byte("mine"), 0o644))
+	fixture.OK(t, os.Mkdir(root, 0o755))
+	fixture.OK(t, syscall.Mount("tmpfs", root, "tmpfs", 0, "size=16k"))
+	t.Cleanup(func() { fixture.OK(t, syscall.Unmount(root, syscall.MNT_DETACH)) })
+	fixture.OK(t, os.Mkdir(filepath.Join(root, "etc"), 0o755))
+	fixture.OK(t, os.WriteFile(filepath.Join(root, "etc", "resolv.conf"), []byte("mine"), 0o644))
+	fixture.OK(t, os.WriteFile(filepath.Join(root, "etc", "hosts"), []byte("mine"), 0o644))
 	_ = os.WriteFile(filepath.Join(root, "full"), make([]byte, 64<<10), 0o600)
 	if out, err := m.hook(f.state, "attach"); err == nil || strings.Count(out, "\n") != 1 || !strings.Contains(out, "no space left") {
 		t.Errorf("%v: %s", err, out)
 	}
 	entries, err := os.ReadDir(filepath.Join(root, "etc"))
-	ok(t, err)
+	fixture.OK(t, err)
 	for _, entry := range entries {
 		if text, err := os.ReadFile(filepath.Join(root, "etc", entry.Name())); err != nil || string(text) != "mine" {
 			t.Errorf("%s: %q, %v", entry.Name(), text, err)
@@ -267,7 +268,7 @@ func TestManyAtOnce(t *testing.T) {
 	}
 	group.Wait()
 	sandboxes, err := m.client.Sandboxes(t.Context(), client.SandboxFilter{})
-	ok(t, err)
+	fixture.OK(t, err)
 	if len(sandboxes) != 1+count*2/3 {
 		t.Errorf("%d sandboxes", len(sandboxes))
 	}

@@ -11,17 +11,10 @@ import (
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 const otherUID = 4242
-
-func mustDo(t *testing.T, err error) {
-	t.Helper()
-
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func listChangedPaths(p *Plan) []string {
 	var paths []string
@@ -37,10 +30,10 @@ func newOwner(t *testing.T) (caller Caller, plugin string) {
 
 	caller = Caller{UID: os.Geteuid(), Config: filepath.Join(t.TempDir(), ".docker")}
 	plugin = filepath.Join(caller.Config, "cli-plugins", ComposeName)
-	mustDo(t, os.MkdirAll(filepath.Dir(plugin), 0o755))
+	fixture.OK(t, os.MkdirAll(filepath.Dir(plugin), 0o755))
 	if caller.UID == 0 {
 		caller.UID = otherUID
-		mustDo(t, os.Chown(filepath.Dir(plugin), otherUID, otherUID))
+		fixture.OK(t, os.Chown(filepath.Dir(plugin), otherUID, otherUID))
 	}
 	return caller, plugin
 }
@@ -55,7 +48,7 @@ func TestRenamedComposeComesFirst(t *testing.T) {
 
 	p := &Plan{}
 	p.placeComposeScript(Options{}, plugin, filepath.Join(directory, "dnet-compose"), []string{packaged})
-	mustDo(t, p.Apply())
+	fixture.OK(t, p.Apply())
 
 	if out, err := exec.CommandContext(t.Context(), plugin, "version").CombinedOutput(); err != nil || string(out) != "own version\n" {
 		t.Errorf("the script runs %q, %v; want the user's own Compose", out, err)
@@ -76,12 +69,12 @@ func TestUserSetupChangesOnlyOwnDirectory(t *testing.T) {
 		if got := listChangedPaths(p); !slices.Equal(got, want) {
 			t.Fatalf("the plan changes %q, want %q", got, want)
 		}
-		mustDo(t, p.Apply())
+		fixture.OK(t, p.Apply())
 		if again := planOwnCompose(system, caller, "/usr/libexec/dnet/dnet-compose"); !IsComposeScript(plugin) || len(again.Changes) > 0 {
 			t.Errorf("a second run changes %v", again.Changes)
 		}
 
-		mustDo(t, planOwnCompose(Options{Root: system.Root, Undo: true}, caller, "").Apply())
+		fixture.OK(t, planOwnCompose(Options{Root: system.Root, Undo: true}, caller, "").Apply())
 		if IsComposeScript(plugin) || exists(plugin) != hasOwnCompose || exists(asideOf(plugin)) {
 			t.Errorf("--undo has not restored %s", plugin)
 		}
@@ -110,20 +103,20 @@ func TestRootSetupLeavesUsersAlone(t *testing.T) {
 func TestSharedProgramIsRootsOwn(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	top, err := os.MkdirTemp("/tmp", "setup") // all users can reach that
-	mustDo(t, err)
+	fixture.OK(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(top) })
-	mustDo(t, os.Chmod(top, 0o755))
+	fixture.OK(t, os.Chmod(top, 0o755))
 
 	program := func(name string) string { return filepath.Join(top, name, "bin/dnet-compose") }
 	for name, mode := range map[string]os.FileMode{"shared": 0o755, "closed": 0o700, "home": 0o755, "file": 0o755, "group": 0o775, "all": 0o757} {
 		writeProgram(t, program(name), "dnet")
-		mustDo(t, os.Chmod(program(name), 0o755))
-		mustDo(t, os.Chmod(filepath.Dir(program(name)), 0o755))
-		mustDo(t, os.Chmod(filepath.Join(top, name), mode))
+		fixture.OK(t, os.Chmod(program(name), 0o755))
+		fixture.OK(t, os.Chmod(filepath.Dir(program(name)), 0o755))
+		fixture.OK(t, os.Chmod(filepath.Join(top, name), mode))
 	}
-	mustDo(t, os.Chown(filepath.Join(top, "home"), otherUID, otherUID))
-	mustDo(t, os.Chown(program("file"), otherUID, otherUID))
-	mustDo(t, os.Symlink(filepath.Join(top, "home/bin"), filepath.Join(top, "shared/link")))
+	fixture.OK(t, os.Chown(filepath.Join(top, "home"), otherUID, otherUID))
+	fixture.OK(t, os.Chown(program("file"), otherUID, otherUID))
+	fixture.OK(t, os.Symlink(filepath.Join(top, "home/bin"), filepath.Join(top, "shared/link")))
 
 	unsafe := []string{program("home"), program("file"), program("group"), program("all"), filepath.Join(top, "shared/link/dnet-compose")}
 	if got, err := chooseSharedProgram(unsafe); err == nil {
@@ -138,10 +131,10 @@ func TestDirectoriesIgnoreTheUmask(t *testing.T) {
 	root := t.TempDir()
 	writeProgram(t, filepath.Join(root, "/usr/libexec/dnet/dnet-compose"), "dnet")
 	p, err := Compose(Options{Root: root}, Caller{})
-	mustDo(t, err)
+	fixture.OK(t, err)
 
 	defer syscall.Umask(syscall.Umask(0o027))
-	mustDo(t, p.Apply())
+	fixture.OK(t, p.Apply())
 
 	for path := filepath.Join(root, systemPlugins()[0]); path != filepath.Join(root, "usr"); path = filepath.Dir(path) {
 		if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o755 {
@@ -160,8 +153,8 @@ func TestChecksOfComposeScripts(t *testing.T) {
 
 	setUp := func(undo bool) {
 		p, err := Compose(Options{Root: root, Undo: undo}, Caller{})
-		mustDo(t, err)
-		mustDo(t, p.Apply())
+		fixture.OK(t, err)
+		fixture.OK(t, p.Apply())
 	}
 	want := func(when, path, fix string) {
 		t.Helper()
@@ -185,7 +178,7 @@ func TestChecksOfComposeScripts(t *testing.T) {
 	want("with the user's own Compose", own, "dnet setup compose")
 	p := &Plan{}
 	p.placeComposeScript(Options{}, own, "/dnet-compose", nil)
-	mustDo(t, p.Apply())
+	fixture.OK(t, p.Apply())
 	want("after the user's setup", "", "")
 
 	setUp(true)

@@ -14,6 +14,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/docker/libnetwork/internal/dns/resolver"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
 // patient returns options with which nothing times out during a test.
@@ -297,14 +298,14 @@ func TestSingleFlight(t *testing.T) {
 	for i := range clients {
 		ask(servers[i%2], func(*dns.Msg) {})
 	}
-	eventually(t, "all wait", func() bool { return f.Statistics().Shared == clients-1 })
+	kerneltest.Await(t, "all wait", func() bool { return f.Statistics().Shared == clients-1 })
 	// What differs in what it asks for is asked apart.
 	ask(servers[0], func(m *dns.Msg) { m.CheckingDisabled = true })
 	ask(servers[0], func(m *dns.Msg) { m.AuthenticatedData = true })
 	ask(servers[0], func(m *dns.Msg) { m.RecursionDesired = false })
 	ask(servers[0], func(m *dns.Msg) { m.Question[0].Qtype = dns.TypeAAAA })
 	ask(servers[0], func(m *dns.Msg) { m.SetEdns0(1232, true) })
-	eventually(t, "the others are asked", func() bool { return up.udp.Load() == 6 })
+	kerneltest.Await(t, "the others are asked", func() bool { return up.udp.Load() == 6 })
 	close(release)
 	group.Wait()
 	if got := f.Statistics(); got.Asked != 6 || got.Entries != 5 || got.InFlight != 0 {
@@ -337,5 +338,5 @@ func TestKeysAreApart(t *testing.T) {
 		t.Errorf("the servers were asked %d and %d times, want once each", one.udp.Load(), two.udp.Load())
 	}
 	f.Forget("namespace 0")
-	eventually(t, "its socket is closed", func() bool { return f.Statistics().Sockets == 1 })
+	kerneltest.Await(t, "its socket is closed", func() bool { return f.Statistics().Sockets == 1 })
 }

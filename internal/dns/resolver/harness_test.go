@@ -13,6 +13,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/kernel/datagram"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
 const testTimeout = 30 * time.Second
@@ -169,23 +170,13 @@ func rcode(code int) dns.HandlerFunc {
 
 func addrPort(a net.Addr) netip.AddrPort { return a.(*net.UDPAddr).AddrPort() }
 
-// eventually waits for a condition.
-func eventually(t testing.TB, what string, is func() bool) {
-	t.Helper()
-	for end := time.Now().Add(testTimeout); !is(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not within %v: %s", testTimeout, what)
-		}
-	}
-}
-
 // noLeaks fails a test that leaves goroutines behind; it is called first, so that its
 // check comes last.
 func noLeaks(t testing.TB) {
 	t.Helper()
 	before := runtime.NumGoroutine()
 	t.Cleanup(func() {
-		eventually(t, "goroutines end", func() bool { return runtime.NumGoroutine() <= before })
+		kerneltest.Await(t, "goroutines end", func() bool { return runtime.NumGoroutine() <= before })
 	})
 }
 

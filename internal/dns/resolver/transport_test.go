@@ -19,6 +19,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/kernel/datagram"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
 // dialTCP connects to a server.
@@ -95,7 +96,7 @@ func TestPipeline(t *testing.T) {
 	if n, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("then came %d bytes, error %v, want the end", n, err)
 	}
-	eventually(t, "the connection ends", func() bool { return s.Statistics().Connections == 0 })
+	kerneltest.Await(t, "the connection ends", func() bool { return s.Statistics().Connections == 0 })
 }
 
 // TestManyInPipeline sends more than may wait, all in one go.
@@ -170,7 +171,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 		t.Errorf("statistics %+v", got)
 	}
 	_ = conns[0].Close()
-	eventually(t, "there is room again", func() bool { return s.Statistics().Connections == 2 })
+	kerneltest.Await(t, "there is room again", func() bool { return s.Statistics().Connections == 2 })
 	conn := s.dialTCP(t)
 	if _, err := conn.Write(framed(t, question("web", dns.TypeA))); err != nil {
 		t.Fatal(err)
@@ -315,7 +316,7 @@ func TestConcurrencyIsBounded(t *testing.T) {
 	for i := range 4 {
 		ask(one, uint16(256+i))
 	}
-	eventually(t, "one is full", func() bool { return one.Statistics().Waiting == 4 })
+	kerneltest.Await(t, "one is full", func() bool { return one.Statistics().Waiting == 4 })
 	got := one.exchange(t, "udp", question("example.com", 300).SetEdns0(1232, false))
 	if summary(got) != "SERVFAIL rd ra | | | OPT" || !strings.Contains(fmt.Sprint(got.IsEdns0()), "too many queries") {
 		t.Errorf("one too many gets %v", got)
@@ -325,7 +326,7 @@ func TestConcurrencyIsBounded(t *testing.T) {
 	}
 	ask(two, 400) // another container has room
 	ask(two, 256) // joins
-	eventually(t, "it has joined", func() bool { return f.Statistics().Shared == 1 })
+	kerneltest.Await(t, "it has joined", func() bool { return f.Statistics().Shared == 1 })
 	close(release)
 	group.Wait()
 	if a, b, c := one.Statistics(), two.Statistics(), f.Statistics(); a.Limited != 1 || a.Forwarded != 4 || a.Waiting != 0 || b.Limited != 0 || b.Forwarded != 2 || c.Limited != 0 || c.InFlight != 0 {
@@ -359,7 +360,7 @@ func TestLoadIsBounded(t *testing.T) {
 			}
 		}
 		// A query that is about to be refused counts as waiting for a moment, so the forwarder's counts must agree too.
-		eventually(t, "its queries were looked at", func() bool {
+		kerneltest.Await(t, "its queries were looked at", func() bool {
 			all := f.Statistics()
 			own := s.Statistics()
 			return all.Asked+all.Limited == int64((i+1)*each) && all.Limited == refused+own.Limited
@@ -398,7 +399,7 @@ func TestCloseWhileWaiting(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		eventually(t, "they wait", func() bool { return s.Statistics().Waiting == 3 })
+		kerneltest.Await(t, "they wait", func() bool { return s.Statistics().Waiting == 3 })
 		start := time.Now()
 		if forwarderFirst {
 			_ = f.Close()

@@ -43,20 +43,6 @@ func wantError(t testing.TB, err error, kind cnm.Kind, parts ...string) {
 // within is how long a test waits for what must happen.
 var within = kerneltest.Limit
 
-// eventually polls until there is no error.
-func eventually(t testing.TB, what string, attempt func() error) {
-	t.Helper()
-	for deadline := time.Now().Add(within); ; time.Sleep(10 * time.Millisecond) {
-		err := attempt()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: %v", what, err)
-		}
-	}
-}
-
 func awaitReload(t testing.TB, client *firewalld.Client) {
 	t.Helper()
 	select {
@@ -146,7 +132,7 @@ func newBus(t testing.TB) *bus {
 	check(t, os.WriteFile(configuration, fmt.Appendf(nil, busConfiguration, socket), 0o600))
 	b := &bus{folder: folder, address: "unix:path=" + socket}
 	b.daemon = start(t, "/proc/thread-self/ns/net", filepath.Join(folder, "bus.log"), "", program, "--nofork", "--config-file="+configuration)
-	eventually(t, "start of dbus-daemon", func() error {
+	kerneltest.Eventually(t, func() error {
 		conn, err := net.Dial("unix", socket) // the file is there before the daemon listens
 		if err != nil {
 			return err
@@ -169,7 +155,7 @@ func open(t testing.TB, b *bus) *firewalld.Client {
 func noLeaks(t testing.TB) {
 	t.Helper()
 	t.Cleanup(func() {
-		eventually(t, "end of goroutines", func() error {
+		kerneltest.Eventually(t, func() error {
 			stacks := make([]byte, 1<<20)
 			stacks = stacks[:runtime.Stack(stacks, true)]
 			for stack := range strings.SplitSeq(string(stacks), "\n\n") {

@@ -84,7 +84,7 @@ func (s *site) begin(t testing.TB) {
 	conn, err := dbus.Connect(s.address)
 	check(t, err)
 	defer conn.Close() //nolint:errcheck // nothing to lose
-	eventually(t, "start of firewalld", func() error {
+	kerneltest.Eventually(t, func() error {
 		return conn.Object(service, object).Call(service+".zone.getZones", dbus.FlagNoAutoStart).Err
 	})
 }
@@ -187,7 +187,7 @@ func (s *site) surviveRestart(t *testing.T, client *firewalld.Client) {
 	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		forget(client)
 		s.firewall.stop(signal)
-		eventually(t, "news of the end", func() error {
+		kerneltest.Eventually(t, func() error {
 			if client.Running() {
 				return errors.New("the client says that it runs")
 			}

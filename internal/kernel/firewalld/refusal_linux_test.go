@@ -105,7 +105,7 @@ func TestOpenCanceled(t *testing.T) {
 		_, err := firewalld.Open(ctx, firewalld.Options{Address: b.address, Timeout: within})
 		result <- err
 	}()
-	eventually(t, "the call", func() error {
+	kerneltest.Eventually(t, func() error {
 		if p.count("getZoneNames") == 0 {
 			return errors.New("not yet")
 		}
@@ -206,7 +206,7 @@ func TestAddHangs(t *testing.T) {
 	check(t, err)
 	p.hang("changeZoneOfInterface")
 	wantError(t, client.Add(context.Background(), "a", "b"), cnm.Timeout, `"a"`, "restart it")
-	eventually(t, "the call", func() error {
+	kerneltest.Eventually(t, func() error {
 		if n := p.count("changeZoneOfInterface"); n != 1 {
 			return fmt.Errorf("%d calls, want 1: one link is enough to know", n)
 		}
@@ -231,7 +231,7 @@ func TestGoneMeanwhile(t *testing.T) {
 	p.hang("changeZoneOfInterface")
 	result := make(chan error, 1)
 	go func() { result <- client.Add(context.Background(), "a") }()
-	eventually(t, "the call", func() error {
+	kerneltest.Eventually(t, func() error {
 		if p.count("changeZoneOfInterface") == 0 {
 			return errors.New("not yet")
 		}
@@ -259,7 +259,7 @@ func TestSlowStart(t *testing.T) {
 	check(t, err)
 	p.hang("getZoneNames")
 	p.appear(t)
-	eventually(t, "an error of Add", func() error {
+	kerneltest.Eventually(t, func() error {
 		if err := client.Add(context.Background(), "a"); errors.Is(err, cnm.Timeout) {
 			return nil
 		}
@@ -270,7 +270,7 @@ func TestSlowStart(t *testing.T) {
 	if got := p.links(); got != "a" {
 		t.Errorf("in the zone: got %q", got)
 	}
-	eventually(t, "another link", func() error { return client.Add(context.Background(), "b") })
+	kerneltest.Eventually(t, func() error { return client.Add(context.Background(), "b") })
 }
 
 // TestLinkRefusedLater has one link refused after a reload: the others are put back.
@@ -307,7 +307,7 @@ func TestRefusedLater(t *testing.T) {
 	awaitReload(t, client)
 	wantError(t, client.Add(context.Background(), "a"), cnm.Forbidden, "lockdown")
 	p.disappear(t)
-	eventually(t, "sleep", func() error { return client.Add(context.Background(), "b") })
+	kerneltest.Eventually(t, func() error { return client.Add(context.Background(), "b") })
 	p.fail("addZone2", nil)
 	p.appear(t)
 	awaitReload(t, client)
@@ -347,7 +347,7 @@ func TestBusGoes(t *testing.T) {
 	client, err := openPeer(t, b)
 	check(t, err)
 	b.daemon.stop(syscall.SIGKILL)
-	eventually(t, "sleep", func() error {
+	kerneltest.Eventually(t, func() error {
 		if client.Running() {
 			return errors.New("the client says that firewalld runs")
 		}

@@ -49,3 +49,15 @@ func Eventually(t testing.TB, check func() error) {
 	}
 	t.Fatalf("after %v: %v", Limit, err)
 }
+
+// Await calls holds until it returns true. If that takes longer than Limit, it ends the test, and names the condition.
+func Await(t testing.TB, condition string, holds func() bool) {
+	t.Helper()
+
+	for range Poll(Limit) {
+		if holds() {
+			return
+		}
+	}
+	t.Fatalf("not within %v: %s", Limit, condition)
+}

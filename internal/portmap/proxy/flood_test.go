@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/portmap/proxy"
 )
 
@@ -70,7 +71,7 @@ func TestTCPFlood(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "the rest is refused", func() bool {
+	kerneltest.Await(t, "the rest is refused", func() bool {
 		s := flooded.Statistics()
 		return s.Open == int64(budget.Size()) && s.Refused == int64(9*budget.Size()+1)
 	})
@@ -141,7 +142,7 @@ func TestHalfClosedEnds(t *testing.T) {
 			for range 20 {
 				test.client(dial(t, "tcp", address).(*net.TCPConn))
 			}
-			eventually(t, "all have been taken, and have ended", func() bool { s := p.Statistics(); return s.Total == 20 && s.Open == 0 })
+			kerneltest.Await(t, "all have been taken, and have ended", func() bool { s := p.Statistics(); return s.Total == 20 && s.Open == 0 })
 			if err := echoes(healthy); err != nil {
 				t.Errorf("a connection that is open on both sides, after longer silence: %v", err)
 			}

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/portmap/proxy"
 )
 
@@ -65,16 +66,6 @@ func dial(t testing.TB, network, address string) net.Conn {
 		t.Fatal(err)
 	}
 	return conn
-}
-
-// eventually waits for a condition.
-func eventually(t testing.TB, what string, is func() bool) {
-	t.Helper()
-	for end := time.Now().Add(waitLimit); !is(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not within %v: %s", waitLimit, what)
-		}
-	}
 }
 
 // wantReset connects, and wants a reset because the target cannot be reached. The reset
@@ -133,7 +124,7 @@ func TestTCPHalfClose(t *testing.T) {
 		if !bytes.Equal(got, sent) {
 			t.Errorf("target %s: got %d bytes back, other than the %d sent", target, len(got), len(sent))
 		}
-		eventually(t, "the connection ends", func() bool { return p.Statistics().Open == 0 })
+		kerneltest.Await(t, "the connection ends", func() bool { return p.Statistics().Open == 0 })
 		want := proxy.Statistics{Total: 1, Received: int64(len(sent)), Sent: int64(len(sent))}
 		if got := p.Statistics(); got != want {
 			t.Errorf("statistics %+v, want %+v", got, want)
@@ -218,7 +209,7 @@ func TestCloseEndsConnections(t *testing.T) {
 	for range 10 {
 		conns = append(conns, dial(t, "tcp", address))
 	}
-	eventually(t, "all are open", func() bool { return p.Statistics().Open == 10 })
+	kerneltest.Await(t, "all are open", func() bool { return p.Statistics().Open == 10 })
 	if err := p.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -235,7 +226,7 @@ func TestCloseEndsConnections(t *testing.T) {
 	}
 	close(released)
 	// What stays is the target's listener, till the end of the test.
-	eventually(t, "goroutines end", func() bool { return runtime.NumGoroutine() <= before+1 })
+	kerneltest.Await(t, "goroutines end", func() bool { return runtime.NumGoroutine() <= before+1 })
 }
 
 func TestAcceptAfterTrouble(t *testing.T) {

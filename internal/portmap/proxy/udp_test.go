@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/portmap/proxy"
 )
 
@@ -172,7 +173,7 @@ func TestUDPClientsGoWhenIdle(t *testing.T) {
 		}
 		first, spoke = again, asked
 	}
-	eventually(t, "the client is forgotten", func() bool { return p.Statistics().Open == 0 })
+	kerneltest.Await(t, "the client is forgotten", func() bool { return p.Statistics().Open == 0 })
 	if _, said := ask(t, conn, "again"); said != "again" {
 		t.Errorf("answer %q after it was forgotten", said)
 	}
