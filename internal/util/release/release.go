@@ -3,13 +3,14 @@ package release
 
 import (
 	"regexp"
+	"strings"
 
 	"github.com/hashicorp/go-version"
 )
 
 // pattern matches a release number, and the pre-release that a package marks with "~". The rest of a version belongs to
 // a vendor's build, as in "6.1.0-18-amd64" and "28.5.2+dfsg". Semantic versioning would take the first for a pre-release.
-var pattern = regexp.MustCompile(`^v?(\d+(?:\.\d+)+|\d+$)(?:~[[:alnum:]]+(?:\.[[:alnum:]]+)*)?`)
+var pattern = regexp.MustCompile(`^v?(\d+(?:\.\d+)+|\d+$)(~[[:alnum:].]+)?`)
 
 // Number returns the release number of a version: "28.5.2" for "v28.5.2+dfsg". It returns "" for a version without one,
 // such as the "dev" or the commit ID of a build from source.
@@ -33,10 +34,12 @@ func IsBefore(text, minimum string) bool { return Compare(Number(text), minimum)
 func IsKnownBefore(text, minimum string) bool { return Number(text) != "" && IsBefore(text, minimum) }
 
 func parse(text string) *version.Version {
-	parsed, err := version.NewVersion(pattern.FindString(text))
-	if err != nil {
-		return version.Must(version.NewVersion("0"))
+	// Without dots, a pre-release is compared as one word. "~git1.a.dirty" then comes after "~git1.a", as in dpkg.
+	if match := pattern.FindStringSubmatch(text); match != nil {
+		if parsed, err := version.NewVersion(match[1] + strings.ReplaceAll(match[2], ".", "-")); err == nil {
+			return parsed
+		}
 	}
 
-	return parsed
+	return version.Must(version.NewVersion("0"))
 }
