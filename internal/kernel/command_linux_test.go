@@ -52,7 +52,7 @@ func TestRunCommand(t *testing.T) {
 	for script, want := range map[string]string{
 		`echo noise >&2`:                                                   "<nil>",
 		`echo "$0 $GIVEN $SECRET." >&2; exit 3`:                            "exit status 3: $(false); * value .",
-		`echo token; printf 'first\nla\033st\377\n\n' >&2; exit 1`:         "exit status 1: la st",
+		`echo token; printf 'first\nla\033st\377\n\n' >&2; exit 1`:         "exit status 1: last",
 		`head -c 1000000 /dev/zero | tr '\0' x >&2; exit 1`:                "exit status 1: " + strings.Repeat("x", 200),
 		`ip -brief link | cut -d ' ' -f 1 | grep -x lo >&2; kill -TERM $$`: "signal: terminated: lo",
 	} {

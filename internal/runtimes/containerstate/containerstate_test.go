@@ -86,7 +86,7 @@ func TestDescribe(t *testing.T) {
 
 func TestQuotedOutputIsOneShortLine(t *testing.T) {
 	got := quote(strings.Repeat("€", 4000) + "\x1b[2J\r\n\"the cause\"\n")
-	if !strings.HasSuffix(got, `€ [2J 'the cause'"`) || len(got) > maxQuoted+len(`"..."`) || !utf8.ValidString(got) {
+	if !strings.HasSuffix(got, `€[2J 'the cause'"`) || len(got) > maxQuoted+len(`"..."`) || !utf8.ValidString(got) {
 		t.Errorf("got %q", got)
 	}
 }
