@@ -11,6 +11,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/plaintext"
 )
 
 func (s *Server) summary(ep *engine.Endpoint) httpapi.EndpointSummary {
@@ -92,7 +93,7 @@ func hostLinks(parts []netstate.Part) []string {
 
 // composeServiceOf returns the Compose project and service that a container's labels name.
 func composeServiceOf(labels map[string]string) (project, service string) {
-	return printable(labels["com.docker.compose.project"]), printable(labels["com.docker.compose.service"])
+	return plaintext.Sanitize(labels["com.docker.compose.project"]), plaintext.Sanitize(labels["com.docker.compose.service"])
 }
 
 func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
