@@ -50,6 +50,9 @@ func aliases(dir string) (names []string) {
 	return names
 }
 
+// isOpaque reports whether callers only get a value of an engine's type from one function, and pass it to another.
+func isOpaque(name string) bool { return name == "Store" || name == "Membership" }
+
 func TestEngineDoc(t *testing.T) {
 	api, docs := loadAPI(t, "../.."), comments(t, "../../engine")
 	for name, text := range comments(t, "../../internal/cnm") {
@@ -73,6 +76,9 @@ func TestEngineDoc(t *testing.T) {
 				continue
 			}
 			owner, _, _ := strings.Cut(name, ".")
+			if isOpaque(owner) {
+				continue
+			}
 			if !strings.Contains(docs[owner], internalMark) && ((owner != "View" && owner != "ClusterHost") || !strings.Contains(docs[name], internalMark)) {
 				t.Errorf("%s has a type without a public name: %s", name, declarations["engine."+name])
 			}
@@ -83,7 +89,7 @@ func TestEngineDoc(t *testing.T) {
 	t.Run("aliases", func(t *testing.T) {
 		listed := regexp.MustCompile(`(?m)^\t(\S+(?:, \S+)*)  `)
 		for _, alias := range aliases("../../engine") {
-			if opaque := alias == "Store" || alias == "Membership"; opaque || strings.Contains(docs[alias], internalMark) {
+			if isOpaque(alias) || strings.Contains(docs[alias], internalMark) {
 				continue
 			}
 			var names []string
