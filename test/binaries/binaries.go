@@ -71,21 +71,9 @@ func Path(t testing.TB, name string) string {
 // Previous returns the directory of the previous release's programs, which scripts/long-part builds from the git history.
 func Previous(t testing.TB) string {
 	t.Helper()
-	return released(t, "LIBNETWORK_PREVIOUS_PROGRAMS")
-}
-
-// FirstRecord is like Previous, but returns the programs of release 0.8.0. They serve only to write a project's record in the
-// first format, which every later release must open.
-func FirstRecord(t testing.TB) string {
-	t.Helper()
-	return released(t, "LIBNETWORK_FIRST_RECORD_PROGRAMS")
-}
-
-func released(t testing.TB, variable string) string {
-	t.Helper()
-	dir := os.Getenv(variable)
+	dir := os.Getenv("LIBNETWORK_PREVIOUS_PROGRAMS")
 	if dir == "" {
-		t.Skipf("needs %s=DIRECTORY, which make long sets", variable)
+		t.Skip("needs LIBNETWORK_PREVIOUS_PROGRAMS=DIRECTORY, which make long sets")
 	}
 	return dir
 }

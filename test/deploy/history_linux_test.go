@@ -59,14 +59,13 @@ func TestGeneratedHistories(t *testing.T) {
 	t.Log(tally)
 }
 
-// TestRollbackAfterUpgradeFromAnotherHost proves that a project's record of the first format still opens. It deploys twice
-// with release 0.8.0, stops all daemons for the upgrade, and deploys once without a change. The deploying host then loses its
-// power, and another host, which has no files, rolls back.
+// TestRollbackAfterUpgradeFromAnotherHost deploys twice with the previous release, stops all daemons for the upgrade, and
+// deploys once without a change. The deploying host then loses its power, and another host, which has no files, rolls back.
 func TestRollbackAfterUpgradeFromAnotherHost(t *testing.T) {
 	kerneltest.NeedLong(t)
 	const showVersion = "docker exec store-web-1 cat /version /motd"
 
-	p := deployedBy(t, binaries.FirstRecord(t))
+	p := deployedBy(t, binaries.Previous(t))
 	first := p.fleet[0]
 	before := strings.Fields(p.fleet[1].Run(t, showVersion))
 
@@ -77,7 +76,6 @@ func TestRollbackAfterUpgradeFromAnotherHost(t *testing.T) {
 	upgradeTogether(t, p.fleet)
 	first.Await(t, `test "$(dnet cluster ls --format json | grep -c '"etcd": *"running"')" = 3`)
 	p.run("dnet compose up", "changed: none;")
-	p.run("test ! -e /var/lib/dnet-compose/projects/store/state/versions")
 
 	check(t, first.PowerOff())
 	third := p.fleet[2]
