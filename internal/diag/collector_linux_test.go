@@ -86,7 +86,6 @@ func TestCollector(t *testing.T) {
 		"libnetwork_dns_queries_total{result=failed}":                                       0,
 		"libnetwork_dns_queries_total{result=local}":                                        1,
 		"libnetwork_repaired_total{}":                                                       0,
-		"libnetwork_mended_total{}":                                                         0,
 		"libnetwork_network_errors_total{direction=receive,network=web}":                    0,
 	} {
 		if value, ok := got[name]; !ok || value != want {

@@ -57,6 +57,8 @@ type PingTest struct {
 	// From is the network namespace that sends the pings. The "otherwise" field is an optional second namespace. If no reply comes, the
 	// first namespace may be at fault, so the test is repeated from the second.
 	From, otherwise string
+	// Sender is the container of the first namespace.
+	Sender *cnm.Sandbox
 	// Asked has the addresses of the remote containers to ping.
 	Asked []netip.Addr
 	// Size is the network's MTU in bytes, or zero if unknown.
@@ -93,7 +95,8 @@ func PingTests(e *engine.Engine) []PingTest {
 			members = free
 		}
 		own := cnm.Addresses(members[0])
-		way := PingTest{Network: n, From: v.Sandbox(members[0].SandboxID).NamespacePath(), Size: PathMTU(e, members[0]), Port: tunnelPort(e, n)}
+		sender := v.Sandbox(members[0].SandboxID)
+		way := PingTest{Network: n, Sender: sender, From: sender.NamespacePath(), Size: PathMTU(e, members[0]), Port: tunnelPort(e, n)}
 		if len(members) > 1 {
 			way.otherwise = v.Sandbox(members[1].SandboxID).NamespacePath()
 		}

@@ -230,8 +230,12 @@ func (f *faults) attributeFailures(fails func(httpapi.ReachPair) bool, host func
 }
 
 func (f *faults) silentHost(id string, p httpapi.ReachPair, others int) {
-	f.add(id, "", fmt.Sprintf("check that the host is running, and allow UDP port %d on it in both directions", p.Port),
-		"%s: no answer between it and all %d other hosts that were probed", f.names[id], others)
+	f.add(id, "", AdviseSilentTunnel(fmt.Sprint("UDP port ", p.Port)), "%s: no answer between it and all %d other hosts that were probed", f.names[id], others)
+}
+
+// AdviseSilentTunnel returns the advice for a tunnel that loses all packets, if no check has shown why.
+func AdviseSilentTunnel(ports string) string {
+	return "if the hosts find no fault of their own, check that the path between them admits " + ports + "; first run on both: dnet doctor"
 }
 
 // silentPair adds a problem for two hosts that cannot ping each other. If packets arrive in only one direction, the
@@ -242,17 +246,16 @@ func (f *faults) silentPair(p, back httpapi.ReachPair) {
 	}
 	from, to := f.names[p.From], f.names[p.To]
 	if p.Arrives && back.Arrives {
-		f.add(p.From, p.To, "check the firewalls in these containers; ignore this if they drop pings on purpose",
+		f.add(p.From, p.To, "check the firewalls of these containers and of their hosts; ignore this if they drop pings on purpose",
 			"%s -> %s: packets arrive in both directions, but containers answer no pings", from, to)
 		return
 	}
 	if back.Arrives {
-		f.add(p.From, p.To, fmt.Sprintf("allow inbound UDP port %d on %s and on the path to it", p.Port, to),
+		f.add(p.From, p.To, AdviseSilentTunnel(fmt.Sprintf("UDP port %d of %s", p.Port, to)),
 			"%s -> %s: no answer: UDP port %d of %s receives nothing from %s, but the reverse direction works", from, to, p.Port, to, from)
 		return
 	}
-	f.add(p.From, p.To, fmt.Sprintf("allow UDP port %d on both hosts and between them", p.Port),
-		"%s -> %s: no answer: UDP port %d is blocked on one of the hosts or between them", from, to, p.Port)
+	f.add(p.From, p.To, AdviseSilentTunnel(fmt.Sprint("UDP port ", p.Port)), "%s -> %s: no answer through the tunnel at UDP port %d", from, to, p.Port)
 }
 
 func (f *faults) narrowHost(id string, p httpapi.ReachPair, others int) {

@@ -44,7 +44,7 @@ func TestProblems(t *testing.T) {
 			if between(from, to, 5, 9) {
 				fail(p, false)
 			}
-		}, []string{"rack5 -> rack9: no answer: UDP port 4787 is blocked on one of the hosts"}},
+		}, []string{"rack5 -> rack9: no answer through the tunnel at UDP port 4787"}},
 		"no pings": {func(from, to int, p *httpapi.ReachPair) {
 			if between(from, to, 5, 9) {
 				fail(p, true)
@@ -107,7 +107,7 @@ func TestProblemsOfAHostThatIsDown(t *testing.T) {
 		p.Arrives = false
 	})
 
-	for answers, want := range map[bool]string{false: "it is off or cut off", true: "UDP port 4787 is blocked"} {
+	for answers, want := range map[bool]string{false: "it is off or cut off", true: "no answer through the tunnel"} {
 		r.Hosts[1].Measured = answers
 		if got := findProblems(r, stateOf); len(got) != 1 || !strings.Contains(got[0].Message, want) {
 			t.Errorf("with a daemon that answers (%t): got %+v, want only %q", answers, got, want)

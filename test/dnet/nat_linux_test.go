@@ -19,7 +19,7 @@ func TestRelay(t *testing.T) {
 		t.Errorf("init and join say:\n%s", strings.Join(said, "\n"))
 	}
 	home.fetches(closed, "c2")
-	closed.says("direct UDP is blocked", "doctor")
+	closed.says("direct UDP gets no answer", "doctor")
 	conn := home.echoes(closed)
 	hub.refuse("behind NAT", "network", "create", "--driver", "overlay", "--encrypt=false", "clear")
 

@@ -147,7 +147,7 @@ func providerFaults() []fault {
 	return []fault{port(2386), port(2387), port(2388), {
 		name: "all-tcp", cause: "A provider's firewall drops all of a host's TCP",
 		do: provider("ip daddr 192.0.2.3 ip protocol tcp drop"), undo: noProvider(),
-		first: []finding{{3, "peer-faults", "a firewall drops connections to TCP port 2386, 2387, 2388"}, {1, "peer-faults", `2388 of host "host3"`}},
+		first: []finding{{3, "peer-faults", "connections to TCP port 2386, 2387, 2388"}, {1, "peer-faults", `2388 of host "host3"`}},
 	}, {
 		name: "udp", cause: "A provider's firewall drops UDP 4786-4787",
 		do: provider("ip daddr 192.0.2.2 udp dport 4786-4787 drop"), undo: noProvider(), lost: []route{toDB(), toService()},

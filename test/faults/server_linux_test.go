@@ -55,6 +55,20 @@ func applicationFaults() []fault {
 		do:   inOrder(remote("pruned", "", httpd), whySays(1, "client pruned:80", ": arrives\n"), noRemote("pruned")),
 		told: []route{{"client", "pruned:80", "it was removed"}, {"client", "pruned:80", "dnet compose up"}},
 	}, {
+		name: "disconnected", cause: "A server was disconnected from the network", undo: noRemote("loose"),
+		do:   inOrder(remote("loose", "", httpd), whySays(1, "client loose:80", ": arrives\n"), on(2, "docker network disconnect shop loose; dnet cluster wait")),
+		lost: []route{{"client", "loose:80", "connect it to the network again"}},
+	}, {
+		name: "own-firewall", cause: "A container's own firewall drops the port", undo: noRemote("walled"),
+		do: inOrder(remote("walled", "", httpd), whySays(1, "client walled:80", ": arrives\n"),
+			on(2, "dnet exec walled -- nft 'table ip own { chain in { type filter hook input priority 0; tcp dport 80 drop; }; }'")),
+		lost: []route{{"client", "walled:80", `on host "host2", accept it there; see the rules: dnet exec walled`}},
+	}, {
+		name: "drained", cause: "A service's only backend was drained and forgotten",
+		do:    inOrder(on(1, "dnet service create api.shop; dnet cluster wait"), remote("idle", "--label dnet.service=api", httpd), on(2, "dnet service drain idle")),
+		undo:  inOrder(noRemote("idle"), on(1, "dnet service rm api.shop")),
+		first: []finding{{1, "service-backends", `"api.shop" takes connections, such as "idle"`}},
+	}, {
 		name: "health-check", cause: "A health check fails, or its program is missing",
 		do: inOrder(on(1, "dnet service create --publish 8090:80 api.shop; dnet cluster wait"),
 			remote("checked", "--label dnet.service=api --health-cmd curl --health-interval 1s --health-retries 1", httpd)),

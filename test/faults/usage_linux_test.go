@@ -41,6 +41,16 @@ func clientFaults() []fault {
 		name: "proxy", cause: "`http_proxy` applies to a container's name", do: extra("--network shop -e http_proxy=http://" + testhost.Router + ":3128"), undo: noExtra(),
 		told: []route{{"extra", "cache:80", "http_proxy"}},
 	}, {
+		name: "vpn-rule-inside", cause: "A VPN's routing rule in the container takes its packets", undo: noExtra(),
+		do: inOrder(extra("--network shop"), on(1, `dnet exec extra -- sh -ec 'ip link add vpn0 up type veth peer name vpn1; ip link set vpn1 up
+			ip route add default dev vpn0 table 51820; ip rule add not fwmark 51820 lookup 51820'`)),
+		lost: []route{{"extra", "cache:80", `leads into link "vpn0"`}},
+	}, {
+		name: "own-dns-rule", cause: "A container's own firewall drops its DNS queries", undo: noExtra(),
+		do: inOrder(extra("--network shop"),
+			on(1, "dnet exec extra -- nft 'table ip own { chain out { type filter hook output priority 0; oifname lo ip protocol udp drop; }; }'")),
+		lost: []route{{"extra", "cache:80", "a query from the container fails"}},
+	}, {
 		name: "host-loopback", cause: "A server on the host listens only on 127.0.0.1", do: on(1, "busybox httpd -p 127.0.0.1:5432"), undo: inOrder(),
 		lost: []route{{"client", "192.0.2.1:5432", "bound only on 127.0.0.1:5432"}},
 	}, {

@@ -56,7 +56,7 @@ func (x *examination) floatingFault(a engine.FloatingAddress, fix string) compla
 	}
 	switch holder := x.cluster.Peers[i]; {
 	case x.onlyTunnelIsDown(holder):
-		found.message += "; its daemon runs, so only the tunnel to it is blocked"
+		found.message += "; its daemon runs, but it answers no probes through the tunnel"
 		found.fix = x.tunnelAdvice(fixTunnel)
 	case x.cluster.StateOf(holder).Status == httpapi.HostDown:
 		found.fix = x.tunnelAdvice("if the other hosts see it down too, start its daemon or power it off")

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/dns/resolvconf"
@@ -38,6 +39,33 @@ func (x *examination) detainedContainers(ctx context.Context, e engine.Inside) (
 	return out
 }
 
+func lacksNameServer(ctx context.Context, o diag.Options) bool {
+	servers, err := o.NameServers()
+	libcDefault := netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	return err == nil && len(servers) == 0 && !diag.QueryServers(ctx, o.Engine.HostNamespace(), libcDefault)[0].Answered()
+}
+
+// checkNameServerExists reports a host without a name server. A site may be offline on purpose, so this is a warning only if
+// resolv.conf is a dangling link, or another host has a name server.
+func (x *examination) checkNameServerExists() []complaint {
+	const fix = "add one to /etc/resolv.conf, or set one per network with --dns"
+	const message = "the host has no name server configured: containers can resolve only container names"
+	if !x.lacksNameServer {
+		return nil
+	}
+
+	path := x.options.ResolvConfPath()
+	if _, err := os.Stat(path); err != nil {
+		if target, err := os.Readlink(path); err == nil {
+			return []complaint{warn("start the program that writes that file, or replace the link", message+"; %s is a link to %q, which does not exist", path, target)}
+		}
+	}
+	if slices.ContainsFunc(x.cluster.Peers, func(p agent.Peer) bool { return x.cluster.inquiries[p.ID].HasNameServer }) {
+		return []complaint{warn(fix, message+"; other hosts have one")}
+	}
+	return []complaint{inform(fix, message)}
+}
+
 // checkResolvConf sends a test query to each of the host's name servers, from the host's own network namespace.
 func (x *examination) checkResolvConf(ctx context.Context, e engine.Inside) (out []complaint) {
 	servers, err := x.options.NameServers()
@@ -45,11 +73,7 @@ func (x *examination) checkResolvConf(ctx context.Context, e engine.Inside) (out
 		return []complaint{unchecked("%v", err)}
 	}
 	if len(servers) == 0 {
-		if diag.QueryServers(ctx, e.HostNamespace(), netip.AddrFrom4([4]byte{127, 0, 0, 1}))[0].Answered() { // the C library's default
-			return nil
-		}
-		return []complaint{inform("add one to /etc/resolv.conf, or set one per network with --dns",
-			"the host has no name server configured: containers can resolve only container names")}
+		return nil // checkNameServerExists reports that
 	}
 	all := diag.QueryServers(ctx, e.HostNamespace(), servers...)
 	if !slices.ContainsFunc(all, func(q diag.Query) bool {
@@ -98,9 +122,9 @@ func (x *examination) whySilent(e engine.Inside, q diag.Query) diag.Obstacle {
 }
 
 // checkChosenServers reports the first container that cannot reach its configured name servers because the host blocks the queries.
-func (x *examination) checkChosenServers(e engine.Inside) []complaint {
+func (x *examination) checkChosenServers(ctx context.Context, e engine.Inside) []complaint {
 	for _, sb := range x.Records.Sandboxes {
-		if found := why.BlockedServers(x.Scene, x.options, sb, x.ChosenServers(e, sb)); found.What != "" {
+		if found := why.BlockedServers(ctx, x.Scene, x.options, sb, x.ChosenServers(e, sb)); found.What != "" {
 			return []complaint{warn(found.Fix, "container %q: %s", sb.Called(), found.What)}
 		}
 	}

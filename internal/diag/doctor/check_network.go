@@ -163,7 +163,7 @@ func (x *examination) checkDefaultNetwork() []complaint {
 func (x *examination) checkIngress() (out []complaint) {
 	if x.ingress != nil {
 		for problem := range strings.SplitSeq(x.ingress.Error(), "\n") {
-			out = append(out, warn("free the port, or publish the service on another one", "%s", problem))
+			out = append(out, warn("if another program has the port, free it, or publish the service on another one", "%s", problem))
 		}
 	}
 	for _, c := range x.portConflicts {

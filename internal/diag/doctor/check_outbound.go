@@ -75,7 +75,7 @@ func (x *examination) checkOutbound(ctx context.Context, e engine.Inside) (out [
 	}
 	group.Wait()
 	if out = append(out, slices.Concat(found...)...); len(out) == 0 {
-		out = x.checkChosenServers(e)
+		out = x.checkChosenServers(ctx, e)
 	}
 	if !server.IsValid() {
 		out = append(out, unchecked("no name server on another machine answers the host, so containers have sent no packet"))

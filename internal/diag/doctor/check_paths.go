@@ -14,7 +14,7 @@ func pathComplaints(h diag.PathHealth, peers []agent.Peer) (out []complaint) {
 	if h.Trouble != nil {
 		out = append(out, wrong("", "hosts behind NAT or a firewall may be unreachable: %s", diag.Plain(h.Trouble.Error())))
 	}
-	open := fmt.Sprintf("allow UDP ports %d-%d on both hosts and between them", cluster.OtherPort, cluster.EncryptedPort)
+	open := fmt.Sprintf("check that both hosts and the path between them admit UDP ports %d-%d", cluster.OtherPort, cluster.EncryptedPort)
 	for _, p := range peers {
 		switch path, steered := h.Paths[p.ID]; {
 		case !steered || path.Endpoint.IsValid():
@@ -24,9 +24,9 @@ func pathComplaints(h diag.PathHealth, peers []agent.Peer) (out []complaint) {
 		case h.Self.UsesIPv6() != p.UsesIPv6():
 			out = append(out, inform("", "host %q is reached through a relay: the two hosts use different IP families", diag.Plain(p.Name)))
 		case h.Self.Reach.NAT && p.Reach != nil && p.Reach.NAT:
-			out = append(out, inform("", "host %q is reached through a relay: both hosts are behind NAT that blocks direct UDP", diag.Plain(p.Name)))
+			out = append(out, inform("", "host %q is reached through a relay: both hosts are behind NAT, and have found no direct path", diag.Plain(p.Name)))
 		default:
-			out = append(out, warn(open, "host %q is reached through a relay, which is slower: direct UDP is blocked", diag.Plain(p.Name)))
+			out = append(out, warn(open, "host %q is reached through a relay, which is slower: direct UDP gets no answer", diag.Plain(p.Name)))
 		}
 	}
 	return out

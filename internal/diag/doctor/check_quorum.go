@@ -144,9 +144,10 @@ func (x *examination) memberFault(m membership.MemberHealth) (state, step string
 		}
 		return "this host's member is not running", "read this host's log"
 	}
-	name, found := "the host at "+m.Address.String(), inquiry{}
+	name, found, isOff := "the host at "+m.Address.String(), inquiry{}, false
 	if i := slices.IndexFunc(x.cluster.Peers, func(p agent.Peer) bool { return p.Address == m.Address }); i >= 0 {
 		name, found = fmt.Sprintf("host %q (%s)", diag.Plain(x.cluster.Peers[i].Name), m.Address), x.cluster.inquiries[x.cluster.Peers[i].ID]
+		isOff = x.isOff(x.cluster.Peers[i])
 	}
 	switch {
 	case found.elsewhere:
@@ -155,6 +156,8 @@ func (x *examination) memberFault(m membership.MemberHealth) (state, step string
 		return name + " is up, but its etcd ports do not answer", "restore the path to TCP ports 2386 to 2388"
 	case found.alive:
 		return name + " is up, but its member serves no requests", `on each host that is up, run "systemctl start dnet"`
+	case !isOff:
+		return "the member on " + name + " does not answer", "start the hosts that are down, or restore the path to them"
 	}
 	return name + " is down or cut off", "start the hosts that are down, or restore the path to them"
 }

@@ -87,7 +87,7 @@ const (
 // waitingLearner returns the finding about an etcd member that does not vote yet. Learners are promoted together, so a
 // healthy learner may be waiting for a faulty one.
 func waitingLearner(l membership.Learner, all []membership.Learner) complaint {
-	const fix = "open TCP ports 2386 to 2388 on that host, and run there: dnet doctor; or join another administrator host, which takes its place"
+	const fix = "check that TCP ports 2386 to 2388 of that host are reachable, and run there: dnet doctor; or join another administrator host, which takes its place"
 	switch {
 	case l.Err != nil:
 		return warn(fix, "the etcd learner at %s does not become a voting member: %s", l.Address, diag.Plain(l.Err.Error()))

@@ -1,6 +1,8 @@
 package doctor
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"slices"
 
@@ -9,7 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // unpingedNetworks returns the names of the overlay networks in which the ping tests miss another host, although both hosts have
@@ -39,6 +43,9 @@ func (x *examination) checkTunnels() (out []complaint) {
 			out = append(out, unchecked("in network %q no ping could be sent to %s: %v", c.Network.Name, host, c.Err))
 		case c.Trip == 0: // no ping was answered
 			found := wrong(x.silenceAdvice(c), "in network %q no container of %s answers (%d pinged, such as %s)", c.Network.Name, host, len(c.Asked), c.Asked[0])
+			if cause := x.pingObstacles[[2]string{c.Network.ID, c.Node}]; cause.What != "" {
+				found.message, found.fix = found.message+"; "+cause.What, cause.Fix
+			}
 			if slices.ContainsFunc(x.cluster.Peers, func(p agent.Peer) bool { return p.ID == c.Node && x.isOff(p) }) {
 				found = x.symptom(found) // only a note while quorum is lost, which has its own finding
 			}
@@ -67,7 +74,20 @@ func (x *examination) silenceAdvice(c diag.PingTest) string {
 			return found.fix
 		}
 	}
-	return x.tunnelAdvice(fmt.Sprintf("allow UDP port %d on both hosts and between them; check that the other host's daemon is running: dnet cluster ls", c.Port))
+	return x.tunnelAdvice("no check on this host has shown a cause; follow a ping through both hosts: " +
+		shellcmd.Line("dnet why", c.Sender.Called(), c.Asked[0].String()))
+}
+
+// findPingObstacles returns this host's causes of the pings that got no reply, by the IDs of the network and the other host.
+func (x *examination) findPingObstacles(ctx context.Context) map[[2]string]diag.Obstacle {
+	out := make(map[[2]string]diag.Obstacle)
+	for _, c := range x.pingTests {
+		if c.Trip == 0 && c.Err == nil {
+			out[[2]string{c.Network.ID, c.Node}] = cmp.Or(why.BlockedPing(ctx, x.Scene, x.options, c.Sender, c.Asked[0]),
+				x.CheckTunnelEnd(x.options.Engine.Inside(), c.Node, c.Network))
+		}
+	}
+	return out
 }
 
 // pingedHost names the target host of a ping test. It uses the host's address unless that is one of a tunnel or a relay.

@@ -28,12 +28,12 @@ func TestOtherHosts(t *testing.T) {
 	for end := time.Now().Add(kerneltest.Limit); second.Engine.View().Network(n.ID) == nil && time.Now().Before(end); {
 		time.Sleep(time.Millisecond)
 	}
-	first.Attach(t, n, "one")
+	one, _ := first.Attach(t, n, "one")
 	second.Attach(t, n, "two")
 	finding := func() string {
 		for _, f := range fixture.Must[[]httpapi.Finding](t)(doctor.Doctor(t.Context(), first.Options())) {
 			if f.Check == "other-hosts" {
-				return f.Level + " " + f.Message
+				return f.Level + " " + f.Message + " / " + f.Fix
 			}
 		}
 		return ""
@@ -48,5 +48,11 @@ func TestOtherHosts(t *testing.T) {
 		if got := finding(); !strings.Contains(got, step.want) {
 			t.Errorf("after %s: %q, want %q", step.script, got, step.want)
 		}
+	}
+
+	// A blocklist stops the pings before they reach the tunnel, so no port needs to be opened.
+	diagtest.Shell(t, one.Namespace.Path, "nft 'table inet blocklist { chain out { type filter hook output priority 0; ip daddr 10.0.0.0/8 drop; }; }'")
+	if got := finding(); !strings.Contains(got, `"inet blocklist" drops it`) || strings.Contains(got, "UDP") {
+		t.Errorf("with a blocklist: %q", got)
 	}
 }

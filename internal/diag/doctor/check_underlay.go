@@ -10,12 +10,11 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/agent"
-	"github.com/docker/libnetwork/internal/cluster/liveness"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
-// This file looks for other reasons why a host does not answer through the tunnel, before doctor blames a firewall between the hosts.
+// This file looks for the reasons why a host does not answer through the tunnel.
 
 // claimTime is how long to wait for another machine to answer an ARP request for this host's address. Normally none does, so every run of
 // doctor waits the full time.
@@ -60,7 +59,7 @@ func (x *examination) findObstacles(ctx context.Context) map[string]diag.Obstacl
 	found := make([]diag.Obstacle, min(len(down), diag.MaxPingTests))
 	var group sync.WaitGroup
 	for i := range found {
-		group.Go(func() { found[i] = x.ObstacleTo(ctx, x.options, down[i].ID, down[i].Encrypted == liveness.Down) })
+		group.Go(func() { found[i] = x.ObstacleTo(ctx, x.options, down[i].ID, nil) })
 	}
 	group.Wait()
 	out := make(map[string]diag.Obstacle)

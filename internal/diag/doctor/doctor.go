@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -58,6 +59,10 @@ type examination struct {
 	pingTests      []diag.PingTest
 	// obstacles has the known causes of silent tunnels, by host ID.
 	obstacles map[string]diag.Obstacle
+	// pingObstacles has the known causes of lost pings, by network ID and host ID.
+	pingObstacles map[[2]string]diag.Obstacle
+	// lacksNameServer is true if the host has none configured, and none answers at the C library's default address.
+	lacksNameServer bool
 	// unpinged names the overlay networks in which some other host's containers were not pinged.
 	unpinged []string
 	// ingress is the error from publishing service ports, if any.
@@ -129,7 +134,11 @@ func Doctor(ctx context.Context, o diag.Options) ([]httpapi.Finding, error) {
 
 	var out []httpapi.Finding
 	for _, err := range machine.Errors {
-		out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error(), Fix: "run it as root"})
+		found := httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error()}
+		if errors.Is(err, os.ErrPermission) {
+			found.Fix = "run it as root"
+		}
+		out = append(out, found)
 	}
 	skipCheckOnError := func(check string, err error) {
 		if err != nil {
@@ -189,6 +198,7 @@ func (x *examination) sendProbes(ctx context.Context, o diag.Options) {
 	if o.Forks != nil {
 		group.Go(func() { x.forks = o.Forks(ctx) })
 	}
+	group.Go(func() { x.lacksNameServer = lacksNameServer(ctx, o) })
 	const measureLossOnAllPaths = true
 	group.Go(func() { diag.RunPings(ctx, x.pingTests, measureLossOnAllPaths) })
 
@@ -203,6 +213,7 @@ func (x *examination) sendProbes(ctx context.Context, o diag.Options) {
 		x.cluster.Peers = e.Agent.Peers()
 		x.cluster.Outage = e.Shared.Outage()
 		x.obstacles = x.findObstacles(ctx)
+		x.pingObstacles = x.findPingObstacles(ctx)
 	}
 }
 

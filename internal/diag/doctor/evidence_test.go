@@ -50,7 +50,7 @@ func loseQuorum(x *examination) {
 
 func TestCauseComesFirst(t *testing.T) {
 	silence := func(x *examination) {
-		x.pingTests = []diag.PingTest{{Network: &cnm.Network{Name: "app"}, Node: "rack2", Asked: []netip.Addr{{}}}}
+		x.pingTests = []diag.PingTest{{Network: &cnm.Network{Name: "app"}, Node: "rack2", Sender: new(cnm.Sandbox), Asked: []netip.Addr{{}}}}
 		x.cluster.Peers[0].Encrypted, x.cluster.Peers[0].DownSince = liveness.Down, time.Now().Add(time.Second)
 	}
 	for name, c := range map[string]struct {
@@ -82,7 +82,7 @@ func TestCauseComesFirst(t *testing.T) {
 		"cut off from the members": {func(x *examination) {
 			loseQuorum(x)
 			x.cluster.inquiries = map[string]inquiry{"rack2": {alive: true, lost: []uint16{2387, 2388}}}
-		}, `peer-faults: a firewall drops connections to TCP port 2387, 2388 of host "rack2"`, "so the others have quorum"},
+		}, `peer-faults: connections to TCP port 2387, 2388 of host "rack2" get no answer`, "so the others have quorum"},
 		"two hosts are off": {func(x *examination) {
 			loseQuorum(x)
 			for i := range x.cluster.Peers {
@@ -92,6 +92,10 @@ func TestCauseComesFirst(t *testing.T) {
 		"another host's clock": {func(x *examination) {
 			x.cluster.inquiries["rack2"] = inquiry{faultReport: faultReport{Checked: true, Now: time.Now().Add(time.Hour)}}
 		}, `peer-faults: the clock of host "rack2" is 1h0m0s ahead of`, "NTP"},
+		"no name server, unlike another host": {func(x *examination) {
+			x.lacksNameServer, x.options.ResolvConf = true, os.DevNull
+			x.cluster.inquiries["rack2"] = inquiry{faultReport: faultReport{Checked: true, HasNameServer: true}}
+		}, "warning resolv-conf: the host has no name server", "other hosts have one"},
 		"a clock behind the CA": {func(x *examination) {
 			loseQuorum(x)
 			x.etcd.CAStarts, x.etcd.CAExpires = time.Now().Add(time.Hour), time.Now().AddDate(30, 0, 0)
@@ -135,7 +139,7 @@ func TestLostQuorumIsOneFinding(t *testing.T) {
 				x.cluster.Outage = nil
 			}
 			if !others.alive {
-				x.pingTests = []diag.PingTest{{Network: &cnm.Network{Name: "app"}, Node: "rack2", Asked: []netip.Addr{{}}}}
+				x.pingTests = []diag.PingTest{{Network: &cnm.Network{Name: "app"}, Node: "rack2", Sender: new(cnm.Sandbox), Asked: []netip.Addr{{}}}}
 			}
 			problems := slices.DeleteFunc(x.all(), func(f httpapi.Finding) bool { return f.Level == httpapi.LevelOK || f.Level == httpapi.LevelInfo })
 			text := fmt.Sprint(problems)

@@ -47,6 +47,8 @@ type faultReport struct {
 	Faults  []string `json:"faults,omitempty"`
 	// Routed is true if the host has an IPv4 default route.
 	Routed bool `json:"routed,omitempty"`
+	// HasNameServer is true if the host's resolv.conf names one.
+	HasNameServer bool `json:"has_name_server,omitempty"`
 	// Lacks names the cluster networks that the host cannot use.
 	Lacks []string `json:"lacks,omitempty"`
 	// Now is the time by the host's clock.
@@ -83,15 +85,23 @@ type reporter struct {
 	at   time.Time
 }
 
-func (r *reporter) report(ctx context.Context, _ string, _ bool) faultReport {
+func (r *reporter) report(ctx context.Context, asker string, _ bool) faultReport {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if time.Since(r.at) > diag.MeasuredFor {
 		r.last = ownFaults(ctx, r.Options)
 		r.at = time.Now()
 	}
-	r.last.Now, r.last.Routed = time.Now(), r.RoutesAnywhere() // the asker compares these with its own
-	return r.last
+
+	out := r.last
+	servers, _ := r.NameServers()                                                             // after an error, there are none
+	out.Now, out.Routed, out.HasNameServer = time.Now(), r.RoutesAnywhere(), len(servers) > 0 // the asker compares these with its own
+	if len(out.Faults) == 0 {
+		if end := r.ReportTunnelEnd(ctx, asker, ""); end != nil && end.What != "" {
+			out.Faults = []string{end.What}
+		}
+	}
+	return out
 }
 
 // ownFaults runs the checks whose failure other hosts can notice. Their messages name no container or local network, since a worker
@@ -281,8 +291,8 @@ func (x *examination) faultsOf(p agent.Peer) (out []complaint) {
 		out = append(out, x.symptom(warn(fixMoved, "host %q answers through the tunnel, but neither connections nor pings at its address %s", name, p.Address)))
 	default:
 		ports := diag.PortList(found.lost)
-		out = append(out, warn(fmt.Sprintf("allow TCP ports %d-%d between the hosts, also in a provider's firewall or security group", membership.JoinPort, membership.PeerPort),
-			"a firewall drops connections to TCP port %s of host %q, which runs an etcd member and answers otherwise", ports, name))
+		out = append(out, warn(fmt.Sprintf("check that both hosts and a provider's firewall between them admit TCP ports %d-%d", membership.JoinPort, membership.PeerPort),
+			"connections to TCP port %s of host %q get no answer, although it runs an etcd member and answers otherwise", ports, name))
 	}
 	return out
 }
@@ -305,8 +315,8 @@ func (x *examination) checkPeerFaults() (out []complaint) {
 	return out
 }
 
-// withKnownCause adds the first known cause to a finding about the host that isHost selects. It also replaces the
-// finding's advice, which is only a guess.
+// withKnownCause adds the first fault of the host that isHost selects to a finding about it. It also replaces the
+// finding's general advice.
 func (x *examination) withKnownCause(c complaint, isHost func(agent.Peer) bool) complaint {
 	if i := slices.IndexFunc(x.cluster.Peers, isHost); i >= 0 {
 		if causes := x.faultsOf(x.cluster.Peers[i]); len(causes) > 0 {

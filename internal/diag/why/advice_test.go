@@ -16,6 +16,11 @@ func TestRelayedAdvice(t *testing.T) {
 		"to allow it: dnet policy create 'a'\\';touch x #'":                                             false,
 		"to allow it: dnet cluster rm --force a":                                                        false,
 		"run: touch x; dnet doctor":                                                                     false,
+		"accept it there; see the rules: dnet exec db -- nft list ruleset":                              true,
+		"see the rules: dnet exec db -- nft flush ruleset":                                              false,
+		"see the rules: dnet exec db -- nft list ruleset x":                                             false,
+		"reboot; see the rules: dnet exec db -- nft list ruleset":                                       false,
+		"restore it: dnet repair --controller a":                                                        false,
 		"dnet why 'a\x1b[2J'":                                                                           false,
 	} {
 		if got := relayedAdvice(next); (kept && got != next) || (!kept && got != diag.DoctorThere) {

@@ -8,9 +8,11 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 
+	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -149,14 +151,15 @@ func (ct connectionTest) applyResults(all []attempt) {
 }
 
 // overruleTrace adds steps for the first few failed test connections, and makes their failure the trace's outcome: a
-// closed port if all were refused, and otherwise a drop.
+// closed port if all were refused and the trace has found one, and otherwise a drop.
 func (ct connectionTest) overruleTrace(failed []attempt) {
 	advice := ""
 	end := closedContainerPort
+	foundClosedPort := slices.ContainsFunc(ct.trace.steps, func(s httpapi.Step) bool { return strings.Contains(s.What, noProcess) })
 	shown := make(map[string]bool)
 	for _, a := range failed {
 		what, fix := describeFailure(a.err)
-		if !errors.Is(a.err, syscall.ECONNREFUSED) {
+		if !errors.Is(a.err, syscall.ECONNREFUSED) || !foundClosedPort { // a firewall can refuse too
 			end = stopped
 		}
 		what = fmt.Sprintf("a test connection to %s %s", ct.describeTarget(a.to), what)
@@ -179,22 +182,19 @@ func (ct connectionTest) overruleTrace(failed []attempt) {
 func describeFailure(err error) (what, advice string) {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return "is refused",
-			"check that the server listens on that port, on all its addresses, " +
-				"and that no firewall rejects the connection"
+		return "is refused", adviceRefused
 	case errors.Is(err, syscall.EADDRNOTAVAIL), errors.Is(err, syscall.EADDRINUSE):
 		return "fails: the source has no free source port for that destination",
 			"have the client reuse its connections, or widen net.ipv4.ip_local_port_range in its network namespace"
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded),
 		errors.Is(err, syscall.ETIMEDOUT):
-		return fmt.Sprintf("times out after %s", diag.ConnectTime),
-			"look for a server that hangs, and run on both hosts: dnet doctor"
+		return fmt.Sprintf("times out after %s", diag.ConnectTime), adviceUnexplained
 	}
 
 	if cause, ok := errors.AsType[syscall.Errno](err); ok { // the rest of the error repeats the addresses
 		err = cause
 	}
-	return "fails: " + err.Error(), "find the cause: dnet doctor"
+	return "fails: " + err.Error(), adviceUnexplained
 }
 
 func (ct connectionTest) describeTarget(to netip.AddrPort) string {

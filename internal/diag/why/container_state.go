@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/runtimes/containerstate"
@@ -120,4 +121,21 @@ func (an annotator) findSenderNeighbor(addresses []netip.Addr) (netip.Addr, bool
 		}
 	}
 	return netip.Addr{}, false
+}
+
+// noteStaleView adds a step to a trace that has failed, if this host has no quorum, and so knows only where the other hosts'
+// containers were before that. It replaces advice that rests on this knowledge, or on none.
+func (an annotator) noteStaleView() {
+	state := diag.ClusterStateOf(an.options.Engine.Inside())
+	restsOnView := an.trace.gone != nil ||
+		slices.Contains([]string{adviceUnexplained, adviceRefused, adviceDoctorOnBoth, adviceListContainers, adviceListStopped}, an.trace.advice)
+	if !state.Member || state.Quorum() || an.trace.outcome.String() == httpapi.OutcomeArrives {
+		return
+	}
+
+	an.trace.note(diag.PlaceHost, "it does not reach the cluster store, so its view of other hosts is stale: "+
+		"their containers may have moved, or have other addresses by now")
+	if restsOnView {
+		an.trace.advice = "restore this host's quorum first: dnet doctor"
+	}
 }

@@ -22,11 +22,12 @@ func TestWhyRepeatsWhatTheRuntimeKnows(t *testing.T) {
 		engine.Sandbox{ContainerID: "worker", Runtime: cnm.Runtime{ID: "1234", Name: "worker", Health: "unhealthy"}},
 		engine.Endpoint{Name: "worker", NetworkID: h.Network.ID, Service: "jobs"})
 
+	state := ""
 	wantAdvice := func(cause containerstate.Cause, from, to, advice string) {
 		t.Helper()
 		options := h.Options()
 		options.Inspect = func(_ context.Context, q containerstate.Query) containerstate.Description {
-			return containerstate.Description{Text: "the state of " + q.Key, Cause: cause}
+			return containerstate.Description{Text: state + "the state of " + q.Key, Cause: cause}
 		}
 
 		e, err := why.Explain(t.Context(), options, from, to, diagtest.PortWeb, "tcp")
@@ -43,6 +44,10 @@ func TestWhyRepeatsWhatTheRuntimeKnows(t *testing.T) {
 	wantAdvice(containerstate.StartFailed, "worker", "db", "fix that error")
 	wantAdvice(containerstate.Rebooted, "db", "jobs", "restart policy")
 	wantAdvice(containerstate.Removed, "db", "jobs", "dnet compose up")
+
+	state = "it is running, says " // as after "docker network disconnect"
+	wantAdvice("", "db", "worker", "connect it to the network again")
+	wantAdvice(containerstate.CheckFailed, "db", "worker", "connect it to the network again")
 }
 
 func TestUnreadyNameInEverySpelling(t *testing.T) {

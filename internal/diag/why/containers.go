@@ -106,10 +106,14 @@ func (s *snapshot) describeGone(ctx context.Context, d cnm.Departure) (what, adv
 		what += ": " + state.Text
 	}
 
-	advice = s.adviceForState(state.Cause, d.Name, d.Host)
-	if advice == "" {
-		advice = fmt.Sprintf("read the log of container %q%s, and start it again; %s",
-			diag.Plain(d.Name), s.onHostSuffix(d.Host), adviceListStopped)
+	subject := fmt.Sprintf("container %q%s", diag.Plain(d.Name), s.onHostSuffix(d.Host))
+	switch advice = s.adviceForState(state.Cause, d.Name, d.Host); {
+	case state.Text == "":
+		return what + "; whether it runs is not known", adviceListStopped
+	case state.IsRunning():
+		return what, "unless " + subject + " is restarting, connect it to the network again; for a Compose project, run: dnet compose up"
+	case advice == "":
+		advice = "read the log of " + subject + ", and start it again; " + adviceListStopped
 	}
 	return what, advice
 }

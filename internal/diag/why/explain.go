@@ -58,8 +58,7 @@ type Forward = func(ctx context.Context, q httpapi.Question) (httpapi.Explanatio
 //     If the tunnel is silent, a connection to that host's join port.
 //   - For a name that dnet does not have: an empty datagram that tests the sender's own firewall, and queries to its
 //     name servers.
-//   - For a container's name: a query to Docker's DNS server, or to a server in the sender's own resolv.conf, if the
-//     sender asks that first.
+//   - For a container's name: a query to the server that the sender asks first.
 //   - For a packet that leaves the host: an ARP request for the gateway, and a query to the host's name server.
 //
 // An unknown source is a NotFound error, and an ambiguous name is Invalid. An unknown destination is reported in the
@@ -205,11 +204,9 @@ func (w *walk) traceHere(ctx context.Context, q question, test connectionTest, o
 		w.annotate().noteProjects(q.To, cmp.Or(w.trace.firstBackend, dialed.Addr()))
 		w.annotate().noteStaleAddress(q.To)
 	}
+	w.annotate().noteStaleView()
 
-	out.Allowed = w.trace.outcome.passes()
-	out.Steps = w.trace.steps
-	out.Outcome = w.trace.outcome.String()
-	out.Next = w.trace.advice
+	out = w.trace.explain(out)
 	out.Leaves = w.trace.outcome == outcome{end: leftHost, certainty: certain}
 
 	if w.trace.outcome.passes() && w.packet.source.IsValid() {
@@ -273,11 +270,6 @@ func (w *walk) verifyArrival(ctx context.Context, e engine.Inside) {
 		w.trace.receiver = nil
 		w.trace.outcome.end = stopped
 	}
-	if w.trace.outcome.passes() && w.trace.senderLacksRoute {
-		what := fmt.Sprintf("its main routing table has no route to %s, although its networks give it one",
-			w.packet.destination)
-		w.trace.doubt(w.packet.describeSender(), what, "restore its interfaces and routes: dnet repair")
-	}
 
 	if w.trace.receiver != nil && !w.containers().checkReceiver(ctx) {
 		w.trace.receiver = nil
@@ -336,6 +328,12 @@ func (w *walk) traceOnSourceHost(ctx context.Context, q question, source contain
 	forwarded.From = source.id
 	forwarded.Host = source.host
 	out, err := q.forward(ctx, forwarded)
+	if errors.Is(err, cnm.Unavailable) {
+		what := fmt.Sprintf("its host did not trace the packet: %s; a container cannot resolve names while its host's daemon is stopped", diag.Plain(err.Error()))
+		w.trace.markUntraceable("container "+w.describeContainer(source), what, diag.DoctorThere)
+		w.annotate().noteStaleView()
+		return w.trace.explain(httpapi.Explanation{From: q.From, To: q.To, Port: q.Port, Protocol: cmp.Or(strings.ToLower(q.Protocol), "tcp")}), nil
+	}
 	if err != nil {
 		return out, fmt.Errorf("container %s: %w", w.describeContainer(source), err)
 	}
@@ -359,7 +357,7 @@ func (w *walk) relay(q question, hostID string, out httpapi.Explanation) httpapi
 	if w.options.Engine.Inside().Shared.Restricted(hostID) { // a worker is not trusted, and the user may paste the advice into a shell
 		out.Next = relayedAdvice(out.Next)
 	}
-	if out.Next != "" && out.Next != diag.DoctorThere { // DoctorThere already says "on that host"
+	if out.Next != "" && out.Next != diag.DoctorThere && !strings.HasPrefix(out.Next, "on host ") { // those name a host already
 		out.Next = fmt.Sprintf("on host %q, %s", w.hostName(hostID), out.Next)
 	}
 	return out

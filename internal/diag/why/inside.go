@@ -49,43 +49,80 @@ func surveyNamespace(ctx context.Context, path string) (survey.Space, []survey.C
 	return namespace, chains, err
 }
 
-// checkSender evaluates the routes and firewall rules that the sending container has set up itself, and reports
-// whether the trace continues. It saves the container's links and routes in the packet, for later steps.
+// checkSender asks the kernel for the sending container's route, evaluates the container's own firewall, and reports
+// whether the trace continues. It saves the container's links and its route in the packet, for later steps.
 func (c containerCheck) checkSender(ctx context.Context) bool {
 	if c.packet.from != placeContainer {
 		return true
 	}
 
-	f, namespace, ok := c.readNamespace(ctx, c.packet.container)
+	sb, destination := c.packet.container, c.packet.destination
+	f, namespace, ok := c.readNamespace(ctx, sb)
+	neighbour := c.endpointOnSubnet(sb, destination)
 	c.packet.senderNamespace = namespace
-	if !ok || namespace.Local(c.packet.destination) {
+	c.packet.exit = neighbour
+	switch {
+	case namespace.Local(destination):
 		return true
-	}
-
-	route, hasRoute := namespace.Way(c.packet.destination)
-	if !hasRoute {
-		c.trace.senderLacksRoute = true // verifyArrival reports it, unless the walk finds a better cause
+	case !ok && neighbour == nil: // without its routes, only a destination on its own subnet can be followed
+		c.trace.outcome.certainty = untraceable
+		return false
+	case !ok:
 		return true
-	}
-
-	link, _ := namespace.Link(route.Link)
-	if link.Kind == "tun" || link.Kind == "wireguard" {
-		what := fmt.Sprintf("its route to %s leads into its own tunnel %q", c.packet.destination, link.Name)
-		c.trace.markUntraceable(f.where, what,
-			"see its routes: "+shellcmd.New("dnet exec", f.container).Program("ip", "route").String())
+	case neighbour != nil && !c.checkInterface(f, namespace, addressLike(neighbour, destination)):
 		return false
 	}
 
-	p := c.chainPacket("", link.Name)
+	route, err := survey.RouteOf(sb.NamespacePath(), "", c.packet.source, destination)
+	if err != nil {
+		c.trace.markUntraceable(f.where, "its route cannot be looked up: "+err.Error(), adviceRetry)
+		return false
+	}
+	c.packet.senderRoute = route
+	c.packet.exit = nil
+	if route.Link == "" {
+		return true // sendFromContainer reports it
+	}
 
-	// The packet has no source yet unless the user gave one, so fall back on an address of the link.
-	isUsableSource := func(a netip.Prefix) bool {
-		return a.Addr().Is6() == p.IPv6 && a.Addr().IsGlobalUnicast()
+	isOnRoute := func(address netip.Addr) bool {
+		return c.packet.isDestinationFamily(address) && diag.LinkWith(namespace, address) == route.Link
 	}
-	if i := slices.IndexFunc(link.Addresses, isUsableSource); i >= 0 {
-		p.Source = cmp.Or(p.Source, link.Addresses[i].Addr())
+	if i := slices.IndexFunc(c.Members[sb.ID], func(ep *cnm.Endpoint) bool { return slices.ContainsFunc(cnm.Addresses(ep), isOnRoute) }); i >= 0 {
+		c.packet.exit = c.Members[sb.ID][i]
 	}
+	if link, _ := namespace.Link(route.Link); c.packet.exit == nil && (neighbour != nil || !slices.ContainsFunc(sb.Runtime.Uplink.Addresses(), isOnRoute)) {
+		what := fmt.Sprintf("its route to %s leads into link %q, where packets are not followed", destination, link.Name)
+		if link.Kind == "tun" || link.Kind == "wireguard" {
+			what = fmt.Sprintf("its route to %s leads into its own tunnel %q", destination, link.Name)
+		}
+		c.trace.markUntraceable(f.where, what, adviseContainerRoutes(f.container))
+		return false
+	}
+
+	p := c.chainPacket("", route.Link)
+	p.Source = cmp.Or(p.Source, route.Source) // the packet has none yet, unless the user gave one
 	return c.firewall().checkBeforeDNAT(f, p) && c.firewall().checkAfterDNAT(f, p)
+}
+
+// addressLike returns an endpoint's address in the IP family of another address.
+func addressLike(ep *cnm.Endpoint, other netip.Addr) netip.Addr {
+	if other.Is4() {
+		return ep.IPv4.Addr()
+	}
+	return ep.IPv6.Addr()
+}
+
+func adviseContainerRoutes(container string) string {
+	return "see its routes in all tables: " + shellcmd.New("dnet exec", container).Program("ip", "route", "show", "table", "all").String()
+}
+
+// checkInterface reports whether a container has an address on a link that is up, and records a drop if not.
+func (c containerCheck) checkInterface(f filter, namespace survey.Space, address netip.Addr) bool {
+	if link, _ := namespace.Link(diag.LinkWith(namespace, address)); link.Up || address.IsLoopback() {
+		return true
+	}
+	c.trace.drop(f.where, fmt.Sprintf("its interface with the address %s is down, or has lost that address", address), "restore it: dnet repair")
+	return false
 }
 
 // checkReceiver checks the interface, the reply route and the firewall rules inside the destination container, and
@@ -96,17 +133,13 @@ func (c containerCheck) checkReceiver(ctx context.Context) bool {
 		return true
 	}
 
-	link, found := namespace.Link(diag.LinkWith(namespace, c.packet.destination))
-	if !c.packet.destination.IsLoopback() && (!found || !link.Up) {
-		what := fmt.Sprintf("its interface with the address %s is down, or has lost that address", c.packet.destination)
-		c.trace.drop(f.where, what, "restore it on the container's host: dnet repair")
+	if !c.checkInterface(f, namespace, c.packet.destination) {
 		return false
 	}
-
 	c.doubtReplyRoute(f, namespace)
 
 	// The container's own conntrack knows nothing of the host's DNAT.
-	p := c.chainPacket(link.Name, "")
+	p := c.chainPacket(diag.LinkWith(namespace, c.packet.destination), "")
 	p.Translated = false
 	p.Service = false
 
@@ -117,7 +150,7 @@ func (c containerCheck) checkReceiver(ctx context.Context) bool {
 }
 
 // doubtReplyRoute adds a step if the destination container routes its replies through a link that it has created
-// itself, such as a VPN's. For a port that Docker publishes, it also reports a missing route for replies.
+// itself, such as a VPN's. For a neighbour, or a port that Docker publishes, it also reports a missing route for replies.
 func (c containerCheck) doubtReplyRoute(f filter, namespace survey.Space) {
 	client := cmp.Or(c.packet.source, diag.Anywhere()) // an arbitrary outside address, if the source is unknown
 	// There is no route to check for a client of the other IP family, or for the container itself.
@@ -136,10 +169,10 @@ func (c containerCheck) doubtReplyRoute(f filter, namespace survey.Space) {
 	// Container networks provide these kinds of link. Any other is the container's own creation.
 	isNetworkInterface := (link.Kind == string(netstate.Veth) && addressed) || link.Kind == string(netstate.Macvlan) ||
 		link.Kind == string(netstate.IPvlan)
-	advice := "see its routes: " + shellcmd.New("dnet exec", f.container).Program("ip", "route").String()
+	advice := adviseContainerRoutes(f.container)
 
 	switch {
-	case !hasRoute && c.packet.viaDockerPort:
+	case !hasRoute && (c.packet.viaDockerPort || c.inNetworksOf(c.trace.receiver, client)):
 		c.trace.doubt(f.where, "it has no route for the replies", advice)
 	case hasRoute && !isNetworkInterface && !link.Loop:
 		what := fmt.Sprintf("its routes send the replies by its link %q, as a VPN's do, "+

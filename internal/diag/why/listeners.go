@@ -102,9 +102,9 @@ func (c containerCheck) endAtClosedPort(sb *cnm.Sandbox, target netip.AddrPort, 
 func adviseListenAddress(bound netip.Addr) string {
 	switch bound {
 	case netip.IPv4Unspecified():
-		return "connect by IPv4, or configure the server to listen on :: too"
+		return adviceListenIPv6
 	case netip.IPv6Unspecified():
-		return "connect by IPv6, or configure the server to listen on 0.0.0.0 too"
+		return adviceListenIPv4
 	}
 	return diag.FixLoopback // it advises a wildcard address, which also fixes a bind to any other address
 }

@@ -51,15 +51,14 @@ func (rc *remoteCheck) followToRemoteBackends(ctx context.Context, o diag.Option
 	defer cancel()
 	original.Source = rc.sourceSeenByBackendHost(original)
 
-	var answers map[string]diag.Measurement
 	hosts, err := hostsOf(ctx, o, hostIDs...)
 	if err == nil {
 		// On error, no host has an answer.
-		_, answers, _ = o.Gather(ctx, diag.HostQuestion{Packet: &original.RemotePacket}, hosts, hostIDs)
+		_, rc.answers, _ = o.Gather(ctx, diag.HostQuestion{Packet: &original.RemotePacket}, hosts, hostIDs)
 	}
 
 	for _, id := range hostIDs {
-		rc.followToBackendHost(ctx, o.Engine.Inside(), id, hostNameIn(hosts, id), answers[id].Packet)
+		rc.followToBackendHost(ctx, o.Engine.Inside(), id, hostNameIn(hosts, id), rc.answers[id].Packet)
 	}
 }
 
@@ -101,9 +100,7 @@ func (rc *remoteCheck) followToBackendHost(
 	ctx context.Context, e engine.Inside, hostID, hostName string, report *diag.Arrival,
 ) {
 	if report != nil && report.Refused {
-		rc.addRemoteSteps(hostName, report.Steps[:min(len(report.Steps), maxSteps)], drop)
-		rc.trace.outcome.end = stopped
-		rc.trace.advice = relayedAdvice(report.Next)
+		rc.finishWithReport(hostName, report)
 		return
 	}
 	if !rc.trace.outcome.passes() {
@@ -115,7 +112,6 @@ func (rc *remoteCheck) followToBackendHost(
 		return
 	}
 	if rc.probeTunnel(ctx, e, rc.packet.servicePacket.service.Network, hostID) == tunnelDown {
-		rc.trace.outcome.end = stopped
 		return
 	}
 
@@ -124,9 +120,7 @@ func (rc *remoteCheck) followToBackendHost(
 		rc.trace.doubt(fmt.Sprintf("host %q", hostName),
 			"its daemon did not report whether its firewall and policies allow the packet", "")
 	case report.Unsure || report.Unheard: // a step there may drop the packet, or no process listens
-		rc.addRemoteSteps(hostName, report.Steps[:min(len(report.Steps), maxSteps)], noVerdict)
-		rc.trace.advice = diag.DoctorThere
-		rc.mergeOutcome(report)
+		rc.finishWithReport(hostName, report)
 	}
 }
 
@@ -176,7 +170,7 @@ func hasPolicyRules(v *cnm.View, sb *cnm.Sandbox) bool {
 // applyOutsideResult adds a step for another host's test connections to target. Their total loss stops the packet
 // if that host is the client that the user asked about. Any other failure makes the outcome doubtful.
 func (rc *remoteCheck) applyOutsideResult(result diag.Attempt, target netip.AddrPort, fromRealClient bool) {
-	const advice = "allow the port in the firewalls in front of this host, such as a provider's security group"
+	const advice = "firewalls in front of this host, such as a provider's security group, are not checked: see whether they allow the port"
 	what := fmt.Sprintf("%d of %d test connections from host %q to %s got no answer",
 		result.Lost, result.Tried, diag.Plain(result.Client.Name), target)
 

@@ -14,6 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // stopIfDockerAnswers ends the trace with an unknown outcome if a Docker container's lookup of a name leads to one of
@@ -111,6 +112,14 @@ func (l nameLookup) takeAnswer(ctx context.Context, name string, answer engine.R
 		return l.confirmWithDocker(ctx, name)
 	}
 
+	if servers := diag.ServersIn(resolvConf); len(servers) > 0 {
+		if _, err := l.lookUp(ctx, servers[0], name); err != nil {
+			l.trace.doubt(where, fmt.Sprintf("dnet has the address %s for %q, but a query from the container fails: %v", l.packet.destination, name, err),
+				"see its firewall: "+shellcmd.New("dnet exec", sb.Called()).Program("nft", "list", "ruleset").String())
+			return true
+		}
+	}
+
 	var texts []string
 	for _, address := range answer.Addresses {
 		texts = append(texts, address.String())
@@ -130,8 +139,7 @@ func (l nameLookup) preferredAddress(addresses []netip.Addr) netip.Addr {
 			continue
 		}
 
-		_, _, hasRoute := l.senderRoute(address)
-		replacesIPv6 := chosen.Is6() && address.Is4() && hasRoute
+		replacesIPv6 := chosen.Is6() && address.Is4() && l.intendedExit(address) != nil
 		if !chosen.IsValid() || replacesIPv6 {
 			chosen = address
 		}
@@ -267,11 +275,12 @@ func (l nameLookup) confirmWithDocker(ctx context.Context, name string) bool {
 		l.packet.destination.Is6())
 	if len(addresses) == 0 {
 		what := fmt.Sprintf("Docker's DNS server, which the container asks, has no address for %q", name)
+		advice := diag.DockerDNSFix
 		if err != nil {
 			what = fmt.Sprintf("Docker's DNS server, which the container asks, does not answer for %q", name)
+			advice = "if Docker runs, and the container's firewall allows 127.0.0.11, run: " + advice
 		}
-		l.trace.drop(l.packet.describeSender(), fmt.Sprintf("%s, although dnet's has %s", what, l.packet.destination),
-			diag.DockerDNSFix)
+		l.trace.drop(l.packet.describeSender(), fmt.Sprintf("%s, although dnet's has %s", what, l.packet.destination), advice)
 		return false
 	}
 

@@ -49,7 +49,7 @@ func (l nameLookup) checkUpstreamServers(ctx context.Context, resolvConf []byte)
 	}
 
 	// No server has answered. If they are the container's own, look for a rule or route that blocks them.
-	if obstacle := BlockedServers(l.Scene, l.options, l.packet.container, containerServers); obstacle.What != "" {
+	if obstacle := BlockedServers(ctx, l.Scene, l.options, l.packet.container, containerServers); obstacle.What != "" {
 		l.trace.drop(l.packet.describeSender(), obstacle.What, obstacle.Fix)
 		return false
 	}

@@ -83,11 +83,7 @@ func (w *walk) traceOnDestinationHost(ctx context.Context, q question, host agen
 		if diag.HostState(w.options.Engine.Inside(), host.ID).Off() {
 			w.trace.advice = diag.FixHostOff
 		}
-
-		out.Steps = w.trace.steps
-		out.Outcome = w.trace.outcome.String()
-		out.Next = w.trace.advice
-		return out
+		return w.trace.explain(out)
 	}
 
 	w.trace.note(where, fmt.Sprintf("it has the address %s, and reports the following steps", w.packet.destination))

@@ -20,14 +20,13 @@ type outboundCheck struct{ state }
 func (oc outboundCheck) locateQueryLoss(
 	ctx context.Context, e engine.Inside, query diag.Query,
 ) (_ diag.Obstacle, affectsAll bool) {
-	const restart = "restart the container, or run: dnet repair"
-	if !query.From.IsValid() { // the query's socket got no source address
-		return diag.Obstacle{What: "the container has no route to it", Fix: restart}, true
+	if !query.From.IsValid() {
+		return diag.Obstacle{What: "no query could be sent: " + query.Err.Error(), Fix: adviseContainerRoutes(oc.packet.container.Called())}, false
 	}
 
 	// If the namespace cannot be read, no neighbour matches, and conntrack decides below.
 	namespace, _ := survey.Look(ctx, oc.packet.container.NamespacePath())
-	route, _ := namespace.Way(query.To.Addr())
+	route := oc.packet.senderRoute
 	hop := cmp.Or(route.Gateway, query.To.Addr())
 	hopIsSilent := slices.ContainsFunc(namespace.Neighbors, func(n survey.Neighbor) bool {
 		return n.Address == hop && (n.State == "INCOMPLETE" || n.State == "FAILED")
@@ -50,24 +49,24 @@ func (oc outboundCheck) locateQueryLoss(
 	switch {
 	case err != nil || bypassesHost:
 		return diag.Obstacle{
-			What: "the query leaves the container, and no reply comes",
+			What: "no reply comes, and how far the query gets is not measured",
 			Fix:  "check the routers and firewalls on its way",
 		}, false
 	case !tracked:
 		return diag.Obstacle{
-			What: fmt.Sprintf("the query leaves the container, but the host does not forward it from link %q, "+
-				"or does not track it, which NAT needs", oc.packet.inLink),
+			What: fmt.Sprintf("the host has no conntrack entry for the query: it does not arrive on link %q, "+
+				"is not forwarded, or is not tracked, which NAT needs", oc.packet.inLink),
 			Fix: "look for a rule that drops it or says notrack, and for a tc filter: nft list ruleset",
 		}, false
 	case replied:
 		return diag.Obstacle{
-			What: "the reply reaches the host, which does not forward it to the container",
+			What: "the reply reaches the host, but not the container's socket",
 			Fix:  "check the uplink's rp_filter, and the forward chains: nft list ruleset",
 		}, false
 	case lacksSNAT && fromDockerBridge:
 		return diag.Obstacle{
 			What: fmt.Sprintf("packets leave the host without NAT, from %s: "+
-				"Docker's masquerading rule for bridge %q is missing, as after a flush of the ruleset", replyAddress,
+				"no masquerading rule of Docker's applies to bridge %q, as after a flush of the ruleset", replyAddress,
 				oc.packet.inLink),
 			Fix: "restart Docker, which writes its rules again: systemctl restart docker",
 		}, true

@@ -22,7 +22,10 @@ type packet struct {
 	container *cnm.Sandbox // set if from is placeContainer
 	// senderNamespace has the links and routes of the sending container. It is empty if they cannot be read.
 	senderNamespace survey.Space
-	connectionUse   diag.ConnectionUse
+	// senderRoute is the kernel's route in that container, and exit the endpoint that it leads through, if any.
+	senderRoute   survey.Route
+	exit          *cnm.Endpoint
+	connectionUse diag.ConnectionUse
 	// asked is the destination and port as the user gave them, for commands that repeat the question.
 	asked string
 
@@ -78,6 +81,10 @@ func (p *packet) matchesPorts(rule netstate.Intent) bool {
 // source is not known yet.
 func (p *packet) matchesFamily(address netip.Addr) bool {
 	return !p.source.IsValid() || p.source.Is4() == address.Is4()
+}
+
+func (p *packet) isDestinationFamily(address netip.Addr) bool {
+	return address.Is4() == p.destination.Is4()
 }
 
 // sourceText returns the source address for a message, or a phrase in its stead if the address is not known.

@@ -17,7 +17,7 @@ import (
 //
 // A server counts as blocked only if the simulation drops the query on its way. A server that is not examined counts as
 // reachable, and one reachable server is enough.
-func BlockedServers(s *diag.Scene, o diag.Options, sb *cnm.Sandbox, servers []netip.Addr) (first diag.Obstacle) {
+func BlockedServers(ctx context.Context, s *diag.Scene, o diag.Options, sb *cnm.Sandbox, servers []netip.Addr) (first diag.Obstacle) {
 	for _, server := range servers {
 		w := newQueryWalk(s, o, sb, server)
 		_, onDnetNetwork := w.networkContaining(server)
@@ -25,7 +25,7 @@ func BlockedServers(s *diag.Scene, o diag.Options, sb *cnm.Sandbox, servers []ne
 			// Only outside servers are examined: this walk does not follow VIPs, or packets to other hosts' containers.
 			return diag.Obstacle{}
 		}
-		if w.mayBeCutOffOnPurpose(o.Engine.View()) { // then a drop is not a fault
+		if w.mayBeCutOffOnPurpose(o.Engine.View()) || !w.containers().checkSender(ctx) { // then a drop is not a fault
 			return diag.Obstacle{}
 		}
 
@@ -72,7 +72,7 @@ func (w *walk) exitKey(v *cnm.View) string {
 		return ""
 	}
 
-	if ep, _, found := w.senderRoute(w.packet.destination); found {
+	if ep := w.intendedExit(w.packet.destination); ep != nil {
 		if n := w.Networks[ep.NetworkID]; n == nil || n.Internal {
 			return ""
 		}
@@ -82,7 +82,7 @@ func (w *walk) exitKey(v *cnm.View) string {
 	// No dnet network has a route, which leaves the runtime's own bridge, such as docker0.
 	for _, address := range sb.Runtime.Uplink.Addresses() {
 		route, _ := w.Machine.Host.Way(address)
-		if address.Is4() == w.packet.destination.Is4() {
+		if w.packet.isDestinationFamily(address) {
 			return "runtime " + route.Link
 		}
 	}
@@ -126,6 +126,17 @@ func BlockedOnHost(s *diag.Scene, o diag.Options, server netip.Addr) diag.Obstac
 	}
 	if w.trace.outcome.noListener() { // the query gets through, to a closed port
 		return diag.Obstacle{}
+	}
+	return w.trace.firstObstacle()
+}
+
+// BlockedPing returns the route or firewall rule, of a container or of this host, that stops the container's ping to an
+// address on its own network. The ping is only simulated.
+func BlockedPing(ctx context.Context, s *diag.Scene, o diag.Options, sb *cnm.Sandbox, to netip.Addr) diag.Obstacle {
+	w := newWalk(s, o, packet{from: placeContainer, container: sb, protocol: diag.AnyICMP, destination: to})
+	w.remoteEndpoints = o.Engine.Inside().Elsewhere
+	if w.containers().checkSender(ctx) {
+		w.sendPacket()
 	}
 	return w.trace.firstObstacle()
 }

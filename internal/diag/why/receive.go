@@ -1,16 +1,14 @@
 package why
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"net/netip"
-	"slices"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
-	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
 // Receive traces a packet that another host sends to this host, starting at its arrival here. It returns the report for
@@ -46,36 +44,20 @@ func Receive(ctx context.Context, o diag.Options, p diag.RemotePacket) diag.Arri
 		return diag.Arrival{Steps: w.trace.steps, Gone: true}
 	}
 
-	return w.inspectReceiver(ctx, o, hostReport)
+	return w.inspectReceiver(ctx, hostReport)
 }
 
 // inspectReceiver examines the firewall and sockets of the container that another host's packet has reached, and
 // returns the report for that host. hostReport is the result of this host's own firewall.
-func (w *walk) inspectReceiver(ctx context.Context, o diag.Options, hostReport diag.Arrival) diag.Arrival {
-	where := fmt.Sprintf("container %q", w.trace.receiver.Called())
-	containerChains, err := survey.Chains(ctx, w.trace.receiver.NamespacePath())
-	if err != nil {
-		w.trace.drop(where, "it cannot be inspected, and may have exited: "+err.Error(), adviceRetry)
-		return diag.Arrival{Steps: w.trace.steps, Gone: true}
-	}
-	if w.containers().checkReceiver(ctx) {
+func (w *walk) inspectReceiver(ctx context.Context, hostReport diag.Arrival) diag.Arrival {
+	passes := w.containers().checkReceiver(ctx)
+	if passes {
 		w.containers().inspectListeners(ctx)
-	} else if w.trace.outcome.certainty != untraceable { // dropped, rather than diverted
-		return diag.Arrival{Steps: w.trace.steps, Refused: true, Next: w.trace.advice}
 	}
 
-	report := diag.Arrival{
-		Steps:   w.trace.steps,
-		Unheard: w.trace.outcome.noListener(),
-		Full:    w.trace.advice == fixFullQueue,
-		Unsure:  hostReport.Unsure || w.trace.outcome.certainty != certain,
-	}
-
-	// The other host suspects these chains if nothing that it sends through the tunnel is answered.
-	hostChains, _ := survey.Chains(ctx, o.Engine.HostNamespace()) // on error, the report omits the host's chains
-	report.Filters = slices.Concat(
-		droppingChains(where, containerChains, w.packet.destination),
-		droppingChains(diag.PlaceHost, hostChains, w.packet.destination))
+	report := w.reportForwarding(passes)
+	report.Unsure = report.Unsure || hostReport.Unsure
+	report.Next = cmp.Or(report.Next, hostReport.Next)
 	return report
 }
 
@@ -150,7 +132,7 @@ func (w *walk) reportForwarding(passes bool) diag.Arrival {
 		Unsure:  w.trace.outcome.certainty != certain,
 		Unheard: w.trace.outcome.noListener(),
 		Full:    w.trace.advice == fixFullQueue,
-		Next:    diag.DoctorThere,
+		Next:    w.trace.advice,
 	}
 }
 
@@ -174,22 +156,4 @@ func (w *walk) checkBackend(ctx context.Context, endpoint *cnm.Endpoint) bool {
 
 	w.containers().inspectListeners(ctx)
 	return true
-}
-
-// droppingChains returns a trace step for each prerouting or input chain that belongs to another program and drops
-// packets by default. It considers only the chains that can see traffic for the given address.
-func droppingChains(where string, chains []survey.Chain, address netip.Addr) (steps []httpapi.Step) {
-	for _, c := range chains {
-		// On the host, the tunnel's outer packets may be of either IP family.
-		seesFamily := diag.CoversFamily(c.Family, address) || (where == diag.PlaceHost && c.Family != "arp")
-		seesInbound := seesFamily && (c.Hook == "prerouting" || c.Hook == "input")
-		if seesInbound && c.Drops && !diag.IsOurChain(c) {
-			steps = append(steps, httpapi.Step{
-				Where: where,
-				What: fmt.Sprintf("chain %q of table \"%s %s\" drops traffic by default: %s",
-					c.Name, c.Family, c.Table, c.Why),
-			})
-		}
-	}
-	return steps
 }

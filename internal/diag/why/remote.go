@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/docker/libnetwork/engine"
@@ -21,6 +22,8 @@ type remoteCheck struct {
 	state
 	// silentTunnel is a tunnel that has not answered.
 	silentTunnel tunnel
+	// answers has the other hosts' answers about the packet, by host ID.
+	answers map[string]diag.Measurement
 }
 
 // maxSteps is how many trace steps are taken from another host's answer.
@@ -48,27 +51,45 @@ func (rc *remoteCheck) followToHost(ctx context.Context, o diag.Options) {
 
 	rc.trace.remote.Host = receiver.Node
 	p := *rc.trace.remote
-	if !diag.Pingable(o.Engine, rc.trace.senderEndpoint, receiver, p.Address) {
-		rc.followWithoutPing(ctx, o, p)
-		return
-	}
+	where := rc.describeNetwork(p.Network)
+	mayPing := diag.Pingable(o.Engine, rc.trace.senderEndpoint, receiver, p.Address)
+	mtu := diag.PathMTU(o.Engine, rc.trace.senderEndpoint)
 
 	// The pings run while the other host prepares its reply.
-	mtu := diag.PathMTU(o.Engine, rc.trace.senderEndpoint)
-	pings := make(chan diag.PingTest, 1)
-	go func() { pings <- rc.pingFromSender(ctx, p.Address, mtu) }()
-	reply := askReceiver(ctx, o, p)
-	ping := <-pings
-	rc.applyPingResult(rc.describeNetwork(p.Network), ping)
+	var ping diag.PingTest
+	var group sync.WaitGroup
+	if mayPing {
+		group.Go(func() { ping = rc.pingFromSender(ctx, p.Address, mtu) })
+	}
+	reply := rc.askReceiver(ctx, o, p)
+	group.Wait()
 
-	pingAnswered := ping.Trip != 0
+	pingsAreLost := mayPing && ping.Trip == 0 && ping.Err == nil
 	switch {
-	case !pingAnswered:
-		rc.explainUnansweredPing(ctx, o.Engine.Inside(), p, reply)
-	case reply.report != nil:
-		rc.finishWithReport(reply.hostName, reply.report)
-	case rc.trace.outcome.passes(): // otherwise full-size pings are lost, which is explanation enough
+	case ping.Trip != 0:
+		rc.applyPingResult(where, ping)
+	case pingsAreLost:
+		rc.trace.note(where, "the container answers no pings")
+	case mayPing:
+		rc.trace.note(where, "no ping could be sent: "+ping.Err.Error())
+	default:
+		rc.trace.note(where, "policies do not allow pings to the container, so none is sent")
+	}
+
+	// A container may ignore pings and still accept the traced packet, so the tunnel gets a test of its own.
+	if ping.Trip == 0 && !reply.rejectsPacket() {
+		n := rc.Networks[p.Network]
+		if reply.report == nil && rc.dropIfHostIsOff(n, p.Host) {
+			return
+		}
+		rc.applyTunnelTests(rc.probeTunnel(ctx, o.Engine.Inside(), n, p.Host), reply, pingsAreLost)
+		rc.dropIfPathMTUTooSmall(reply.reach, mtu)
+	}
+
+	if reply.report == nil {
 		rc.finishWithoutReport(reply.hostName, reply.err)
+	} else {
+		rc.finishWithReport(reply.hostName, reply.report)
 	}
 }
 
@@ -83,67 +104,34 @@ func (rc *remoteCheck) pingFromSender(ctx context.Context, address netip.Addr, m
 	return tests[0]
 }
 
-// explainUnansweredPing finishes the trace to a remote container that answers no pings, with the cause that its host's
-// reply suggests. The packet counts as stopped on entry, because the pings were lost.
-func (rc *remoteCheck) explainUnansweredPing(
-	ctx context.Context, e engine.Inside, p diag.RemotePacket, reply hostReply,
-) {
+// applyTunnelTests decides on a packet for a container that has answered no ping, by a probe through the tunnel and by the
+// pings between the two hosts' other containers.
+func (rc *remoteCheck) applyTunnelTests(probe probeResult, reply hostReply, pingsAreLost bool) {
+	// The tests between the hosts are incomplete if that host has not answered.
+	allPingsAreLost := (reply.report == nil && pingsAreLost) || (reply.report != nil && isDisconnected(reply.reach))
+	if !allPingsAreLost {
+		return
+	}
+
+	rc.silentTunnel = tunnel{host: rc.trace.remote.Host, network: rc.Networks[rc.trace.remote.Network]}
 	switch {
+	case probe == probeAnswered:
+		rc.trace.doubt(betweenHosts, "no container that was pinged answers, although its host does", adviceDoctorOnBoth)
+		return
 	case reply.report == nil:
-		rc.explainSilentHost(p, reply)
-	case reply.rejectsPacket():
-		rc.finishWithReport(reply.hostName, reply.report)
-	case isDisconnected(reply.reach):
-		rc.dropAtBrokenTunnel(reply.reach)
-		rc.addRemoteSteps(reply.hostName, reply.report.Filters, noVerdict)
+		rc.trace.drop(betweenHosts, "no answer from the container, or from its host's daemon", "check that the host is running: dnet cluster ls")
 	default:
-		rc.trace.note(rc.describeNetwork(p.Network), "the container answers no pings")
-		probe := rc.probeTunnel(ctx, e, rc.Networks[p.Network], p.Host)
-		rc.finishAfterProbe(probe, reply)
+		for _, problem := range reply.reach.Problems {
+			rc.trace.drop(betweenHosts, problem.Message, problem.Fix)
+		}
 	}
+	rc.trace.outcome.end = stopped
 }
 
-// finishAfterProbe finishes the trace to a remote container that answers no pings, although its host reports no rule
-// that drops the traced packet.
-func (rc *remoteCheck) finishAfterProbe(probe probeResult, reply hostReply) {
-	if probe != tunnelDown {
-		// A container may ignore pings and still accept the traced packet.
-		rc.trace.outcome.end = arrived
-	}
-
-	// The report has applied the container's chains to the traced packet, but not the host's chains to the tunnel's
-	// outer packets. A host chain that drops by default is therefore the likely cause if the tunnel is silent too.
-	hostChains := slices.DeleteFunc(slices.Clone(reply.report.Filters), func(s httpapi.Step) bool {
-		return s.Where != diag.PlaceHost
-	})
-	tunnelIsSilent := probe == probeLost || probe == tunnelDown
-	if tunnelIsSilent && len(hostChains) > 0 {
-		rc.addRemoteSteps(reply.hostName, hostChains, drop)
-		rc.trace.outcome.end = stopped
-		rc.trace.advice = diag.DoctorThere
-	}
-
-	rc.finishWithReport(reply.hostName, reply.report)
-}
-
-// explainSilentHost finishes the trace when neither the remote container nor its host's daemon has answered.
-func (rc *remoteCheck) explainSilentHost(p diag.RemotePacket, reply hostReply) {
-	if rc.dropIfHostIsOff(rc.Networks[p.Network], p.Host) {
-		return
-	}
-	if isDisconnected(reply.reach) {
-		rc.dropAtBrokenTunnel(reply.reach)
-		return
-	}
-	rc.finishWithoutReport(reply.hostName, reply.err)
-}
-
-// applyPingResult updates the trace with the result of pinging the destination. It marks the packet as stopped if all
-// pings are lost, or the full-size ones.
+// applyPingResult updates the trace for a destination that answers pings. It marks the packet as stopped if the
+// full-size ones are lost.
 func (rc *remoteCheck) applyPingResult(where string, ping diag.PingTest) {
 	switch {
-	case ping.Trip == 0: // no answer; the caller adds the step with the cause
-		rc.trace.outcome.end = stopped
 	case ping.Loss() != "":
 		rc.trace.note(where, "pings are answered, but with "+ping.Loss())
 		rc.trace.advice = diag.FixLoss
@@ -159,38 +147,6 @@ func (rc *remoteCheck) applyPingResult(where string, ping diag.PingTest) {
 	}
 }
 
-// followWithoutPing traces a packet to a container on another host, when policies forbid pinging that container. It
-// tests the tunnel with a probe, and with pings between other containers.
-func (rc *remoteCheck) followWithoutPing(ctx context.Context, o diag.Options, p diag.RemotePacket) {
-	rc.trace.note(rc.describeNetwork(p.Network), "policies do not allow pings to the container, so none is sent")
-	reply := askReceiver(ctx, o, p)
-	if reply.rejectsPacket() {
-		rc.finishWithReport(reply.hostName, reply.report)
-		return
-	}
-
-	if reply.report == nil && rc.dropIfHostIsOff(rc.Networks[p.Network], p.Host) {
-		return
-	}
-	// The tests between the hosts are incomplete if that host has not answered. The probe below decides then.
-	if reply.report != nil && isDisconnected(reply.reach) {
-		rc.dropAtBrokenTunnel(reply.reach)
-		return
-	}
-
-	if rc.probeTunnel(ctx, o.Engine.Inside(), rc.Networks[p.Network], p.Host) == tunnelDown {
-		rc.trace.outcome.end = stopped
-		return
-	}
-	if reply.report == nil {
-		rc.finishWithoutReport(reply.hostName, reply.err)
-		return
-	}
-
-	rc.dropIfPathMTUTooSmall(reply.reach, diag.PathMTU(o.Engine, rc.trace.senderEndpoint))
-	rc.finishWithReport(reply.hostName, reply.report)
-}
-
 // dropIfPathMTUTooSmall records a drop if pings between other containers of the two hosts show that packets of the
 // given size are lost.
 func (rc *remoteCheck) dropIfPathMTUTooSmall(reach httpapi.ClusterReach, size int) {
@@ -203,16 +159,6 @@ func (rc *remoteCheck) dropIfPathMTUTooSmall(reach httpapi.ClusterReach, size in
 			"connections will stall", reach.Pairs[i].Size)
 		rc.trace.drop(betweenHosts, what, diag.FixNarrow)
 		rc.trace.outcome.end = stopped
-	}
-}
-
-// dropAtBrokenTunnel ends the trace with a drop for each problem that the tests between the two hosts have found. It
-// saves the tunnel for explainSilentTunnel.
-func (rc *remoteCheck) dropAtBrokenTunnel(reach httpapi.ClusterReach) {
-	rc.trace.outcome.end = stopped
-	rc.silentTunnel = tunnel{host: rc.trace.remote.Host, network: rc.Networks[rc.trace.remote.Network]}
-	for _, problem := range reach.Problems {
-		rc.trace.drop(betweenHosts, problem.Message, problem.Fix)
 	}
 }
 
@@ -256,7 +202,7 @@ const (
 // probeTunnel tests a network's tunnel to a host, and adds a step with the result: a drop for tunnelDown, and a doubt
 // for a probe that is lost or not sent. A tunnel that does not answer is saved for explainSilentTunnel.
 func (rc *remoteCheck) probeTunnel(ctx context.Context, e engine.Inside, n *cnm.Network, hostID string) probeResult {
-	const advice = "run on both hosts: dnet doctor"
+	const advice = adviceDoctorOnBoth
 	if e.Shared == nil { // no dnet cluster, so the overlay is a swarm's
 		rc.trace.doubt(betweenHosts, "the hosts of a swarm answer no probes", advice)
 		return probeNotSent
@@ -266,6 +212,7 @@ func (rc *remoteCheck) probeTunnel(ctx context.Context, e engine.Inside, n *cnm.
 	if e.Agent.Down(n, hostID) {
 		rc.silentTunnel = tunnel{host: hostID, network: n}
 		rc.trace.drop(betweenHosts, fmt.Sprintf("host %q answers no probes through the tunnel", host), advice)
+		rc.trace.outcome.end = stopped
 		return tunnelDown
 	}
 
@@ -284,39 +231,36 @@ func (rc *remoteCheck) probeTunnel(ctx context.Context, e engine.Inside, n *cnm.
 	}
 }
 
-// mergeOutcome merges the destination host's report into the outcome: a possible drop, a full accept queue, or a
-// missing listener.
-func (rc *remoteCheck) mergeOutcome(report *diag.Arrival) {
+// finishWithReport adds the steps of a host that gets the packet, and merges its result into the outcome: a drop, a
+// possible drop, a full accept queue, or a missing listener.
+func (rc *remoteCheck) finishWithReport(hostName string, report *diag.Arrival) {
+	for _, s := range report.Steps[:min(len(report.Steps), maxSteps)] {
+		if !slices.Contains([]string{pass, translate, drop}, s.Verdict) {
+			s.Verdict = noVerdict
+		}
+		rc.trace.addStep(fmt.Sprintf("host %q, %s", hostName, diag.Plain(s.Where)), diag.Plain(s.What), diag.Plain(s.Rule), s.Verdict)
+	}
+
 	if report.Unsure {
 		rc.trace.outcome.weaken()
 	}
-	if report.Full {
+	switch advice := adviseOnHost(hostName, cmp.Or(report.Next, diag.DoctorThere)); {
+	case report.Gone:
+		rc.trace.outcome.end, rc.trace.advice = stopped, adviceRetry
+	case report.Refused:
+		rc.trace.outcome.end, rc.trace.advice = stopped, advice
+	case !rc.trace.outcome.passes(): // the packet does not get there
+	case report.Full:
 		rc.trace.advice = fixFullQueue
+	case report.Unheard:
+		rc.trace.outcome.end, rc.trace.advice = closedContainerPort, advice
+	case report.Unsure:
+		rc.trace.advice = advice
 	}
-	if report.Unheard && rc.trace.outcome.passes() {
-		rc.trace.outcome.end = closedContainerPort
-	}
-}
-
-// finishWithReport finishes the trace with the destination host's answer.
-func (rc *remoteCheck) finishWithReport(hostName string, report *diag.Arrival) {
-	rc.mergeOutcome(report)
-	verdict := noVerdict
-	if report.Gone {
-		verdict = drop
-		rc.trace.outcome.end = stopped
-		rc.trace.advice = adviceRetry
-	} else if report.Refused {
-		verdict = drop
-		rc.trace.outcome.end = stopped
-		rc.trace.advice = relayedAdvice(report.Next)
-	}
-	rc.addRemoteSteps(hostName, report.Steps, verdict)
 }
 
 // finishWithoutReport finishes the trace when the destination host's daemon did not answer. err is the reason, if
-// known. If the pings were lost too, it blames the host or its tunnel. Otherwise the packet reaches that host, and its
-// outcome is unknown if policies may apply there.
+// known. If the packet reaches that host, its outcome is unknown if policies may apply there.
 func (rc *remoteCheck) finishWithoutReport(hostName string, err error) {
 	what := "its daemon did not report whether a process listens"
 	n := rc.Networks[rc.trace.remote.Network]
@@ -328,23 +272,7 @@ func (rc *remoteCheck) finishWithoutReport(hostName string, err error) {
 	if err != nil {
 		what += ": " + err.Error()
 	}
-
-	if !rc.trace.outcome.passes() {
-		rc.silentTunnel = tunnel{host: rc.trace.remote.Host, network: n}
-		rc.trace.drop(betweenHosts,
-			"no answer: the other host is down, or its tunnel's UDP port is blocked for this host",
-			"check that it is running: dnet cluster ls")
-	}
 	rc.trace.note(fmt.Sprintf("host %q", hostName), what)
-}
-
-// addRemoteSteps appends the steps that another host has reported, with their text sanitized, and gives each the same
-// verdict.
-func (rc *remoteCheck) addRemoteSteps(host string, steps []httpapi.Step, verdict string) {
-	for _, s := range steps {
-		where := fmt.Sprintf("host %q, %s", host, diag.Plain(s.Where))
-		rc.trace.addStep(where, diag.Plain(s.What), diag.Plain(s.Rule), verdict)
-	}
 }
 
 // isDisconnected reports whether the tests between two hosts show that their tunnel loses all packets in at least one
@@ -373,7 +301,7 @@ func (r hostReply) rejectsPacket() bool {
 
 // askReceiver asks the destination host what happens to a packet there. A failure to get an answer is part of the
 // diagnosis, so it is returned in the reply.
-func askReceiver(ctx context.Context, o diag.Options, p diag.RemotePacket) hostReply {
+func (rc *remoteCheck) askReceiver(ctx context.Context, o diag.Options, p diag.RemotePacket) hostReply {
 	if o.Engine.Inside().Shared == nil { // swarm hosts cannot be queried
 		return hostReply{hostName: cluster.ShortNode(p.Host)}
 	}
@@ -386,37 +314,36 @@ func askReceiver(ctx context.Context, o diag.Options, p diag.RemotePacket) hostR
 	}
 
 	reach, answers, err := o.Gather(ctx, diag.HostQuestion{Packet: &p}, hosts, []string{o.Engine.ID(), p.Host})
-	hostName := hostNameIn(reach.Hosts, p.Host)
-	report := answers[p.Host].Packet
-	if err != nil || report == nil {
-		return hostReply{hostName: hostName, reach: reach, err: err}
-	}
-
-	report.Steps = report.Steps[:min(len(report.Steps), maxSteps)]
-	report.Filters = report.Filters[:min(len(report.Filters), maxSteps)]
-	return hostReply{hostName: hostName, reach: reach, report: report}
+	rc.answers = answers
+	return hostReply{hostName: hostNameIn(reach.Hosts, p.Host), reach: reach, report: answers[p.Host].Packet, err: err}
 }
 
-// explainSilentTunnel looks for the reason why another host did not answer through the tunnel, if that has happened. It
-// inserts the reason before the first tunnel step that failed, or at the start if no such step failed.
+// explainSilentTunnel adds the results of checking both ends of a tunnel that has not answered. It inserts a cause before
+// the first tunnel step that failed, or at the start if no such step failed.
 func (rc *remoteCheck) explainSilentTunnel(ctx context.Context, o diag.Options) {
-	if rc.silentTunnel.host == "" {
-		return
-	}
-	if rc.SharedOnly { // another host has asked, and may learn only about cluster networks
+	hostID := rc.silentTunnel.host
+	if hostID == "" || rc.SharedOnly { // another host may learn only about cluster networks
 		return
 	}
 
-	encrypted := o.Engine.Plan(rc.silentTunnel.network).Encrypted
-	obstacle := rc.ObstacleTo(ctx, o, rc.silentTunnel.host, encrypted)
-	if obstacle.What == "" {
+	where, cause := diag.PlaceHost, rc.ObstacleTo(ctx, o, hostID, rc.silentTunnel.network)
+	farEnd := rc.answers[hostID].TunnelEnd
+	switch {
+	case cause.What != "":
+	case farEnd == nil:
+		rc.trace.note(betweenHosts, "this host's end of the tunnel shows no fault; the other end and the path are not checked")
 		return
+	case farEnd.What == "":
+		rc.trace.note(betweenHosts, "neither end of the tunnel shows a fault; the path between the hosts is not checked")
+		return
+	default:
+		where = fmt.Sprintf("host %q", rc.hostName(hostID))
+		cause = diag.Obstacle{What: diag.Plain(farEnd.What), Fix: adviseOnHost(rc.hostName(hostID), farEnd.Fix)}
 	}
 
 	failedStep := slices.IndexFunc(rc.trace.steps, func(s httpapi.Step) bool {
 		return s.Where == betweenHosts && s.Verdict != pass
 	})
-	cause := httpapi.Step{Where: diag.PlaceHost, What: obstacle.What}
-	rc.trace.steps = slices.Insert(rc.trace.steps, max(failedStep, 0), cause)
-	rc.trace.advice = cmp.Or(obstacle.Fix, rc.trace.advice)
+	rc.trace.steps = slices.Insert(rc.trace.steps, max(failedStep, 0), httpapi.Step{Where: where, What: cause.What})
+	rc.trace.advice = cmp.Or(cause.Fix, rc.trace.advice)
 }

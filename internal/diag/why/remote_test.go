@@ -7,37 +7,41 @@ import (
 	"github.com/docker/libnetwork/internal/diag"
 )
 
-// A container answers no pings, and its host has found no rule that drops the traced packet.
-func TestUnansweredPingAndDroppingChains(t *testing.T) {
-	onHost := []httpapi.Step{{Where: diag.PlaceHost, What: "drops traffic by default"}}
-	inContainer := []httpapi.Step{{Where: `container "db"`, What: "drops traffic by default"}}
+// The destination answers no pings. Only a tunnel that fails a probe too counts as broken.
+func TestUnansweredPings(t *testing.T) {
+	disconnected := httpapi.ClusterReach{Problems: []httpapi.ReachProblem{{Message: "no answer"}}}
 
 	for _, c := range []struct {
 		name    string
 		probe   probeResult
-		report  diag.Arrival
+		reply   hostReply
 		outcome string
 	}{
-		{"no chain", probeAnswered, diag.Arrival{}, httpapi.OutcomeArrives},
-		{"host's chain", probeAnswered, diag.Arrival{Filters: onHost}, httpapi.OutcomeArrives},
-		{"container's chain", probeAnswered, diag.Arrival{Filters: inContainer}, httpapi.OutcomeArrives},
-		{"no listener", probeAnswered, diag.Arrival{Filters: onHost, Unheard: true}, httpapi.OutcomeUnheard},
-		{"unsure rule", probeAnswered, diag.Arrival{Filters: onHost, Unsure: true}, httpapi.OutcomeUnknown},
-		{"no probe", probeNotSent, diag.Arrival{Filters: onHost}, httpapi.OutcomeUnknown},
-		{"lost probe, host's chain", probeLost, diag.Arrival{Filters: onHost}, httpapi.OutcomeDropped},
-		{"lost probe, container's chain", probeLost, diag.Arrival{Filters: inContainer}, httpapi.OutcomeUnknown},
-		{"tunnel down", tunnelDown, diag.Arrival{}, httpapi.OutcomeDropped},
+		{"other containers answer", probeAnswered, hostReply{report: new(diag.Arrival)}, httpapi.OutcomeArrives},
+		{"no container answers", probeAnswered, hostReply{report: new(diag.Arrival), reach: disconnected}, httpapi.OutcomeUnknown},
+		{"silent daemon", probeAnswered, hostReply{reach: disconnected}, httpapi.OutcomeUnknown},
+		{"silent tunnel", probeLost, hostReply{report: new(diag.Arrival), reach: disconnected}, httpapi.OutcomeDropped},
+		{"silent host", probeLost, hostReply{}, httpapi.OutcomeDropped},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			rc := &remoteCheck{state: newWalk(new(diag.Scene), diag.Options{}, packet{}).state}
-			if c.probe == probeLost || c.probe == probeNotSent { // as probeTunnel does
-				rc.trace.outcome.weaken()
-			}
+		rc := &remoteCheck{state: newWalk(new(diag.Scene), diag.Options{}, packet{}).state}
+		rc.trace.remote = new(diag.RemotePacket)
+		rc.trace.outcome.end = arrived
 
-			rc.finishAfterProbe(c.probe, hostReply{hostName: "two", report: &c.report})
-			if got := rc.trace.outcome.String(); got != c.outcome {
-				t.Errorf("the outcome is %s, want %s: %+v", got, c.outcome, rc.trace.steps)
-			}
-		})
+		rc.applyTunnelTests(c.probe, c.reply, true)
+		if got := rc.trace.outcome.String(); got != c.outcome {
+			t.Errorf("%s: the outcome is %s, want %s: %+v", c.name, got, c.outcome, rc.trace.steps)
+		}
+	}
+}
+
+func TestRemoteStepsKeepTheirVerdicts(t *testing.T) {
+	rc := &remoteCheck{state: newWalk(new(diag.Scene), diag.Options{}, packet{}).state}
+	steps := []httpapi.Step{{What: "its policies allow the packet", Verdict: pass}, {Verdict: "\x1b[2J"}, {What: "a chain drops it", Verdict: drop}}
+	rc.finishWithReport("two", &diag.Arrival{Steps: steps, Refused: true})
+
+	for i, want := range []string{pass, noVerdict, drop} {
+		if got := rc.trace.steps[i]; got.Verdict != want {
+			t.Errorf("the step is %+v, want the verdict %q", got, want)
+		}
 	}
 }

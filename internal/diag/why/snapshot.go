@@ -46,9 +46,17 @@ type snapshot struct {
 
 // inNetworksOf reports whether an address is in the subnet of one of the sandbox's endpoints.
 func (s *snapshot) inNetworksOf(sb *cnm.Sandbox, address netip.Addr) bool {
-	return slices.ContainsFunc(s.Members[sb.ID], func(ep *cnm.Endpoint) bool {
-		return ep.IPv4.Contains(address) || ep.IPv6.Contains(address)
-	})
+	return s.endpointOnSubnet(sb, address) != nil
+}
+
+// endpointOnSubnet returns the sandbox's endpoint that has an address in its subnet, or nil.
+func (s *snapshot) endpointOnSubnet(sb *cnm.Sandbox, address netip.Addr) *cnm.Endpoint {
+	for _, ep := range s.Members[sb.ID] {
+		if ep.IPv4.Contains(address) || ep.IPv6.Contains(address) {
+			return ep
+		}
+	}
+	return nil
 }
 
 // isAccessSandbox reports whether a sandbox is not a container, but the router through which the host or a WireGuard

@@ -11,7 +11,6 @@ import (
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/util/netconfig"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
@@ -174,42 +173,19 @@ func (s state) findBinding(mechanism portMechanism) (*cnm.PortBinding, *cnm.Endp
 	return nil, nil
 }
 
-// senderRoute looks up an address in the sending container's routes. It returns the outgoing endpoint and the next hop,
-// which is zero for an on-link destination. The longest prefix wins, and then the lowest metric.
-func (s state) senderRoute(address netip.Addr) (ep *cnm.Endpoint, hop netip.Addr, found bool) {
-	bestBits := -1
-	var bestMetric uint32
-	considerRoute := func(through *cnm.Endpoint, to netip.Prefix, via netip.Addr, metric uint32) {
-		better := to.Bits() > bestBits || (to.Bits() == bestBits && metric < bestMetric)
-		if to.Contains(address) && better {
-			bestBits = to.Bits()
-			bestMetric = metric
-			ep = through
-			hop = via
-			found = true
+// intendedExit returns an endpoint of the sending container whose network is meant to lead to an address, or nil. Only the
+// kernel knows whether the container still has that route.
+func (s state) intendedExit(address netip.Addr) *cnm.Endpoint {
+	if ep := s.endpointOnSubnet(s.packet.container, address); ep != nil {
+		return ep
+	}
+	for _, ep := range s.Members[s.packet.container.ID] { // sorted by the priority of their gateways
+		hasGateway := (address.Is4() && ep.Gateway4.IsValid()) || (address.Is6() && ep.Gateway6.IsValid())
+		if hasGateway || slices.ContainsFunc(ep.Routes, func(r cnm.StaticRoute) bool { return r.Destination.Contains(address) }) {
+			return ep
 		}
 	}
-
-	// The container's own subnets come first, because no static route replaces them.
-	members := s.Members[s.packet.container.ID]
-	for _, member := range members {
-		for _, prefix := range diag.AddressesOf(member) {
-			considerRoute(member, prefix.Masked(), netip.Addr{}, 0)
-		}
-	}
-
-	for _, member := range members {
-		for _, static := range member.Routes {
-			considerRoute(member, static.Destination, static.NextHop, netconfig.Metric(static))
-		}
-		// The endpoints are sorted by priority, so the first with a gateway provides the default route.
-		for _, gateway := range []netip.Addr{member.Gateway4, member.Gateway6} {
-			if gateway.IsValid() && gateway.Is4() == address.Is4() {
-				considerRoute(member, netip.PrefixFrom(gateway, 0).Masked(), gateway, 0)
-			}
-		}
-	}
-	return ep, hop, found
+	return nil
 }
 
 // advisePublishedPort returns advice to connect to the published host port, if the packet is addressed directly to a
@@ -284,9 +260,15 @@ func (s state) saveDeparture(matches func(cnm.Departure) bool) {
 // dropAtUnusedAddress ends the trace because no container on the network has the destination address. It saves the
 // container that last had the address, for explainGone.
 func (s state) dropAtUnusedAddress(networkID string) {
+	s.trace.outcome.end = stopped
+	if c, found := s.containerAt(s.packet.destination); found && c.isRemote() {
+		what := fmt.Sprintf("container %s has the address %s, but this host has no forwarding entry for it", s.describeContainer(c), s.packet.destination)
+		s.trace.drop(s.describeNetwork(networkID), what, "find the cause: dnet doctor")
+		return
+	}
+
 	what := fmt.Sprintf("no known container has the address %s", s.packet.destination)
 	s.trace.drop(s.describeNetwork(networkID), what, adviceListContainers)
-	s.trace.outcome.end = stopped
 	s.saveDeparture(func(d cnm.Departure) bool {
 		return d.NetworkID == networkID && slices.Contains(d.Addresses, s.packet.destination)
 	})

@@ -24,9 +24,6 @@ type trace struct {
 	otherAddresses []netip.Addr
 	// otherReplicas has one further replica of the source for each other host.
 	otherReplicas []container
-	// senderLacksRoute is true if the sending container's main routing table has no route to the destination, whatever
-	// the records say.
-	senderLacksRoute bool
 	// routeTaken is the host's route, if the host has routed the packet.
 	routeTaken survey.Route
 	// routesToCheck has the addresses of containers to which the host must route the packet or its replies.
@@ -111,4 +108,13 @@ func (t *trace) firstObstacle() diag.Obstacle {
 		return diag.Obstacle{What: t.steps[i].Where + ": " + t.steps[i].What, Fix: t.advice}
 	}
 	return diag.Obstacle{}
+}
+
+// explain returns out, whose fields repeat the question, with the trace's result.
+func (t *trace) explain(out httpapi.Explanation) httpapi.Explanation {
+	out.Allowed = t.outcome.passes()
+	out.Steps = t.steps
+	out.Outcome = t.outcome.String()
+	out.Next = t.advice
+	return out
 }

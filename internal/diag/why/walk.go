@@ -40,10 +40,10 @@ func (w *walk) sendPacket() {
 	}
 }
 
-// sendFromContainer follows the packet out of the sending container, along the container's route to the destination.
+// sendFromContainer follows the packet out of the sending container, along the route that checkSender has found.
 // It sets the packet's source address, and the host link on which the packet arrives.
 func (w *walk) sendFromContainer() {
-	if w.packet.destination.IsLoopback() || w.hasAddress(w.packet.container, w.packet.destination) {
+	if w.packet.senderNamespace.Local(w.packet.destination) || w.hasAddress(w.packet.container, w.packet.destination) {
 		w.packet.source = w.packet.destination
 		w.trace.receiver = w.packet.container
 		what := fmt.Sprintf("%s is the container itself: the packet does not leave it", w.packet.destination)
@@ -51,8 +51,8 @@ func (w *walk) sendFromContainer() {
 		return
 	}
 
-	ep, hop, found := w.senderRoute(w.packet.destination)
-	if !found {
+	ep, hop := w.packet.exit, w.packet.senderRoute.Gateway
+	if ep == nil {
 		w.sendWithoutNetworkRoute()
 		return
 	}
@@ -95,15 +95,19 @@ func (w *walk) sendWithoutNetworkRoute() {
 	if !w.checkRuntimeBridge(w.packet.container) {
 		return
 	}
-	if w.tryRuntimeBridge() {
+	if w.packet.senderRoute.Link != "" && w.tryRuntimeBridge() {
 		return
 	}
 
-	cause := w.whyNoRoute()
-	advice := w.packet.adviseRoutedNetwork()
-	if w.packet.destination.Is6() && slices.ContainsFunc(w.Members[w.packet.container.ID], w.LacksGateway6) {
+	sb := w.packet.container
+	cause, advice := w.whyNoRoute(), w.packet.adviseRoutedNetwork()
+	switch {
+	case w.intendedExit(w.packet.destination) != nil || slices.ContainsFunc(sb.Runtime.Uplink.Addresses(), w.packet.isDestinationFamily):
+		cause = "its networks give it one, which has been deleted or is overruled"
+		advice = "restart the container, or run dnet repair; first " + adviseContainerRoutes(sb.Called())
+	case w.packet.destination.Is6() && slices.ContainsFunc(w.Members[sb.ID], w.LacksGateway6):
 		// The container has IPv6, but Docker's gateway bridge, which provides its default route, has none.
-		cause, advice = w.GatewayWithoutIPv6(w.packet.container)
+		cause, advice = w.GatewayWithoutIPv6(sb)
 	}
 	what := fmt.Sprintf("it has no route to %s: %s", w.packet.destination, cause)
 	w.trace.drop(w.packet.describeSender(), what, advice)
@@ -115,7 +119,7 @@ func (w *walk) sendWithoutNetworkRoute() {
 func (w *walk) tryRuntimeBridge() bool {
 	for _, address := range w.packet.container.Runtime.Uplink.Addresses() {
 		route, found := w.Machine.Host.Way(address)
-		if !found || address.Is4() != w.packet.destination.Is4() {
+		if !found || !w.packet.isDestinationFamily(address) {
 			continue
 		}
 

@@ -42,6 +42,7 @@ func RouteOf(namespace, in string, source, destination netip.Addr) (out Route, _
 		if err == nil {
 			out.Link = link.Attrs().Name
 			out.Gateway, _ = addrFromIP(routes[0].Gw) // zero for a destination on the link
+			out.Source, _ = addrFromIP(routes[0].Src)
 		}
 		return err
 	})

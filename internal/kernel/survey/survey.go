@@ -153,6 +153,8 @@ type Route struct {
 	Gateway netip.Addr
 	Link    string
 	Metric  uint32
+	// Source is the address that the kernel would give a packet without one. Only RouteOf sets it.
+	Source netip.Addr
 }
 
 // Neighbor is an entry of a neighbour table.

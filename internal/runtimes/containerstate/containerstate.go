@@ -71,6 +71,12 @@ type Description struct {
 	Cause Cause
 }
 
+// running begins the text of a running container. Do not change it: hosts send the text to each other.
+const running = "it is running"
+
+// IsRunning reports whether the container runs, healthy or not.
+func (d Description) IsRunning() bool { return strings.HasPrefix(d.Text, running) }
+
 // Describe returns a container's state, with the reason if it is not running or not healthy.
 // booted is when the container's host last booted, or zero if that is unknown.
 func Describe(c Inspection, booted time.Time) Description {
@@ -114,7 +120,7 @@ func DescribeOutput(log string) string {
 }
 
 func describeRunning(c Inspection) Description {
-	out := Description{Text: "it is running" + describeRestarts(c.RestartCount)}
+	out := Description{Text: running + describeRestarts(c.RestartCount)}
 	health := c.State.Health
 	switch health.Status {
 	case "unhealthy":
