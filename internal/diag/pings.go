@@ -69,6 +69,8 @@ type PingTest struct {
 	Whole bool
 	// lostShort and lostLong count the unanswered pings of a series, if one was sent.
 	lostShort, lostLong int
+	// Cause is this host's reason why no ping was answered, if the caller has found one.
+	Cause Obstacle
 	// Err is set if no ping could be sent, which makes the test inconclusive.
 	Err error
 }

@@ -30,7 +30,8 @@ type Obstacle struct {
 // CheckTunnelEnd returns the link, route or firewall rule of this host that blocks the tunnel to another host. The tunnel
 // is that of network n or, if n is nil, the one whose probes get no answer.
 func (s *Scene) CheckTunnelEnd(e engine.Inside, hostID string, n *cnm.Network) Obstacle {
-	p, _ := findPeer(e, hostID) // of an unknown host, only the links are checked
+	state := ClusterStateOf(e)
+	p := state.Peer(hostID) // of an unknown host, only the links are checked
 	encrypted := p.Encrypted == liveness.Down
 	if n != nil {
 		encrypted = e.Plan(n).Encrypted
@@ -45,7 +46,7 @@ func (s *Scene) CheckTunnelEnd(e engine.Inside, hostID string, n *cnm.Network) O
 		inner = s.checkPathTo(e, p.Keys[0].Key.Address(), port)
 		port = cluster.EncryptedPort
 	}
-	if !isDirect(e, p) {
+	if !state.isDirect(p) {
 		return inner
 	}
 	return cmp.Or(s.checkPathTo(e, p.Address, port), inner)
@@ -119,8 +120,7 @@ func (o Options) ReportTunnelEnd(ctx context.Context, asker, networkID string) *
 	if n != nil && n.TunnelID == 0 {
 		n = nil
 	}
-	p, found := findPeer(e, asker)
-	if !found || (n == nil && !p.Down()) {
+	if state := ClusterStateOf(e); n == nil && !state.Peer(asker).Down() {
 		return nil
 	}
 
@@ -148,17 +148,9 @@ func (o Options) stranger(ctx context.Context, p agent.Peer) Obstacle {
 	return Obstacle{}
 }
 
-func findPeer(e engine.Inside, id string) (agent.Peer, bool) {
-	peers := ClusterStateOf(e).Peers
-	if i := slices.IndexFunc(peers, WithID(id)); i >= 0 {
-		return peers[i], true
-	}
-	return agent.Peer{}, false
-}
-
 // isDirect reports whether the tunnel to a host goes straight to its address.
-func isDirect(e engine.Inside, p agent.Peer) bool {
-	_, steered := pathsOf(e).Paths[p.ID]
+func (h *ClusterState) isDirect(p agent.Peer) bool {
+	_, steered := h.Paths.Paths[p.ID]
 	return !steered && p.Address.IsValid()
 }
 
@@ -166,8 +158,9 @@ func isDirect(e engine.Inside, p agent.Peer) bool {
 // tunnel is that of network n or, if n is nil, the one that is down.
 func (s *Scene) ObstacleTo(ctx context.Context, o Options, hostID string, n *cnm.Network) Obstacle {
 	e := o.Engine.Inside()
-	p, _ := findPeer(e, hostID)
-	if obstacle := s.CheckTunnelEnd(e, hostID, n); obstacle.What != "" || !isDirect(e, p) {
+	state := ClusterStateOf(e)
+	p := state.Peer(hostID)
+	if obstacle := s.CheckTunnelEnd(e, hostID, n); obstacle.What != "" || !state.isDirect(p) {
 		return obstacle
 	}
 

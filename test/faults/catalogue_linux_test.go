@@ -280,7 +280,7 @@ func containerFaults() []fault {
 	}, {
 		name: "failing-check", cause: "A health check uses the wrong port",
 		do: on(1, "dnet service update --check tcp:81 web.shop"), undo: on(1, "dnet service update --check tcp:80 web.shop"),
-		first: []finding{{1, "service-connections", "none of its 1 backends is ready"}}, lost: []route{toService()},
+		first: []finding{{1, "service-backends", "none of its 1 backends is ready"}}, lost: []route{toService()},
 	}, {
 		name: "wrong-port", cause: "A service forwards to a port at which nothing listens",
 		do: on(1, "dnet service update --publish 8080:81 web.shop"), undo: on(1, "dnet service update --publish 8080:80 web.shop"),

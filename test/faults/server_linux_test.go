@@ -67,7 +67,7 @@ func applicationFaults() []fault {
 		name: "drained", cause: "A service's only backend was drained and forgotten",
 		do:    inOrder(on(1, "dnet service create api.shop; dnet cluster wait"), remote("idle", "--label dnet.service=api", httpd), on(2, "dnet service drain idle")),
 		undo:  inOrder(noRemote("idle"), on(1, "dnet service rm api.shop")),
-		first: []finding{{1, "service-backends", `"api.shop" takes connections, such as "idle"`}},
+		first: []finding{{1, "service-backends", `"api.shop" takes no connections`}},
 	}, {
 		name: "health-check", cause: "A health check fails, or its program is missing",
 		do: inOrder(on(1, "dnet service create --publish 8090:80 api.shop; dnet cluster wait"),

@@ -21,7 +21,7 @@ func TestServiceWithoutAUsableBackend(t *testing.T) {
 	}
 
 	found := h.Examine(t)["service-backends"]
-	if len(found) != 1 || !diagtest.HasFinding(found, httpapi.LevelWarning, `service "sick.web" takes connections, such as "sick-unhealthy1"`) {
+	if len(found) != 1 || !diagtest.HasFinding(found, httpapi.LevelWarning, `"sick.web" takes no connections: none of its 2 backends is ready, such as "sick-unhealthy1"`) {
 		t.Errorf("want one warning, about the service sick: %+v", found)
 	}
 }

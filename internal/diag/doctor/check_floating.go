@@ -50,11 +50,8 @@ func (x *examination) checkFloating() (out []complaint) {
 // host's tunnel to it is blocked, so the advice covers that case.
 func (x *examination) floatingFault(a engine.FloatingAddress, fix string) complaint {
 	found := wrong(fix, "floating address %s: %s", a.Address, diag.Plain(a.Fault))
-	i := slices.IndexFunc(x.cluster.Peers, diag.WithID(a.HostID))
-	if i < 0 || a.Routed {
-		return found
-	}
-	switch holder := x.cluster.Peers[i]; {
+	switch holder := x.cluster.Peer(a.HostID); {
+	case a.Routed:
 	case x.onlyTunnelIsDown(holder):
 		found.message += "; its daemon runs, but it answers no probes through the tunnel"
 		found.fix = x.tunnelAdvice(fixTunnel)

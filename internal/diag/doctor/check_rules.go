@@ -2,9 +2,9 @@ package doctor
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -18,7 +18,7 @@ import (
 const fixRoutingRules = "ip -6 rule add pref 100 to fd48:abaf:7430::/44 lookup main; ip rule add pref 100 to 247.88.0.0/15 lookup main"
 
 func (x *examination) checkRoutingRules(ctx context.Context, e engine.Inside) []complaint {
-	return slices.Concat(x.divertedHosts(e), x.divertedTunnel(ctx, e), x.divertedContainers(ctx, e))
+	return slices.Concat(x.divertedHosts(e), x.divertedTunnel(e), x.divertedContainers(ctx, e))
 }
 
 // divertedHosts returns a finding if a routing rule takes the subnet that this host shares with a host that is down. That host
@@ -37,22 +37,16 @@ func (x *examination) divertedHosts(e engine.Inside) []complaint {
 
 // divertedTunnel returns a finding if a routing rule, such as a VPN's, diverts packets from the encrypted tunnel to
 // another link.
-func (x *examination) divertedTunnel(ctx context.Context, e engine.Inside) []complaint {
+func (x *examination) divertedTunnel(e engine.Inside) []complaint {
 	tunnel := netstate.EncryptedHosts()
 	if !slices.ContainsFunc(x.Machine.Host.Routes, func(r survey.Route) bool { return r.Destination == tunnel && r.Link != "lo" }) {
 		return nil
 	}
-	source := e.Source(ctx, tunnel.Addr().Next())
-	if !source.IsValid() || tunnel.Contains(source) {
+	way, _ := survey.RouteOf(e.HostNamespace(), "", netip.Addr{}, tunnel.Addr().Next()) // after an error, it has no link
+	if way.Link == "" || strings.HasPrefix(way.Link, netstate.WireGuardPrefix) {
 		return nil
 	}
-	by := "address " + source.String()
-	for _, link := range x.Machine.Host.Links {
-		if slices.ContainsFunc(link.Addresses, func(p netip.Prefix) bool { return p.Addr() == source }) {
-			by = fmt.Sprintf("link %q", link.Name)
-		}
-	}
-	return []complaint{wrong(fixRoutingRules, "a routing rule before the main table sends packets for encrypted networks by %s, so they do not reach other hosts", by)}
+	return []complaint{wrong(fixRoutingRules, "a routing rule before the main table sends packets for encrypted networks by link %q, so they do not reach other hosts", way.Link)}
 }
 
 // divertedContainers returns a finding for each bridge whose containers the host routes elsewhere.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/diag/why"
@@ -43,10 +42,10 @@ func (x *examination) checkTunnels() (out []complaint) {
 			out = append(out, unchecked("in network %q no ping could be sent to %s: %v", c.Network.Name, host, c.Err))
 		case c.Trip == 0: // no ping was answered
 			found := wrong(x.silenceAdvice(c), "in network %q no container of %s answers (%d pinged, such as %s)", c.Network.Name, host, len(c.Asked), c.Asked[0])
-			if cause := x.pingObstacles[[2]string{c.Network.ID, c.Node}]; cause.What != "" {
-				found.message, found.fix = found.message+"; "+cause.What, cause.Fix
+			if c.Cause.What != "" {
+				found.message, found.fix = found.message+"; "+c.Cause.What, c.Cause.Fix
 			}
-			if slices.ContainsFunc(x.cluster.Peers, func(p agent.Peer) bool { return p.ID == c.Node && x.isOff(p) }) {
+			if x.isOff(x.cluster.Peer(c.Node)) {
 				found = x.symptom(found) // only a note while quorum is lost, which has its own finding
 			}
 			out = append(out, x.withKnownCause(found, diag.WithID(c.Node)))
@@ -69,8 +68,8 @@ func (x *examination) checkTunnels() (out []complaint) {
 // silenceAdvice returns the advice for a ping test that got no reply. If doctor already reports the target host as absent, it repeats
 // that finding's advice.
 func (x *examination) silenceAdvice(c diag.PingTest) string {
-	if i := slices.IndexFunc(x.cluster.Peers, diag.WithID(c.Node)); i >= 0 {
-		if found := x.checkPeerAnswers(x.cluster.Peers[i]); found != nil {
+	if p := x.cluster.Peer(c.Node); p.ID != "" {
+		if found := x.checkPeerAnswers(p); found != nil {
 			return found.fix
 		}
 	}
@@ -78,16 +77,14 @@ func (x *examination) silenceAdvice(c diag.PingTest) string {
 		shellcmd.Line("dnet why", c.Sender.Called(), c.Asked[0].String()))
 }
 
-// findPingObstacles returns this host's causes of the pings that got no reply, by the IDs of the network and the other host.
-func (x *examination) findPingObstacles(ctx context.Context) map[[2]string]diag.Obstacle {
-	out := make(map[[2]string]diag.Obstacle)
-	for _, c := range x.pingTests {
+// explainLostPings sets the Cause of each ping test that got no reply.
+func (x *examination) explainLostPings(ctx context.Context) {
+	for i, c := range x.pingTests {
 		if c.Trip == 0 && c.Err == nil {
-			out[[2]string{c.Network.ID, c.Node}] = cmp.Or(why.BlockedPing(ctx, x.Scene, x.options, c.Sender, c.Asked[0]),
+			x.pingTests[i].Cause = cmp.Or(why.BlockedPing(ctx, x.Scene, x.options, c.Sender, c.Asked[0]),
 				x.CheckTunnelEnd(x.options.Engine.Inside(), c.Node, c.Network))
 		}
 	}
-	return out
 }
 
 // pingedHost names the target host of a ping test. It uses the host's address unless that is one of a tunnel or a relay.

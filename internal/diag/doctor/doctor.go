@@ -59,8 +59,6 @@ type examination struct {
 	pingTests      []diag.PingTest
 	// obstacles has the known causes of silent tunnels, by host ID.
 	obstacles map[string]diag.Obstacle
-	// pingObstacles has the known causes of lost pings, by network ID and host ID.
-	pingObstacles map[[2]string]diag.Obstacle
 	// lacksNameServer is true if the host has none configured, and none answers at the C library's default address.
 	lacksNameServer bool
 	// unpinged names the overlay networks in which some other host's containers were not pinged.
@@ -76,7 +74,7 @@ type examination struct {
 	routed []complaint
 	// attempts are the results of test connections to published services.
 	attempts []diag.Attempt
-	// unserved has the published services that have no ready backend.
+	// unserved has the published services that have no backends, or none for IPv6 clients.
 	unserved []complaint
 	// serviceRanges are the port ranges that services publish. Doctor makes no test connections to these ranges,
 	// because few ports in a range have a listener.
@@ -213,7 +211,7 @@ func (x *examination) sendProbes(ctx context.Context, o diag.Options) {
 		x.cluster.Peers = e.Agent.Peers()
 		x.cluster.Outage = e.Shared.Outage()
 		x.obstacles = x.findObstacles(ctx)
-		x.pingObstacles = x.findPingObstacles(ctx)
+		x.explainLostPings(ctx)
 	}
 }
 

@@ -132,7 +132,7 @@ func ownFaults(ctx context.Context, o diag.Options) faultReport {
 	}
 
 	out := reportOf(slices.Concat(x.checkDisk(), x.checkStoredData(), x.checkIdentity(), x.checkOwnAddress(ctx, e),
-		x.divertedTunnel(ctx, e), x.closedClusterPorts()))
+		x.divertedTunnel(e), x.closedClusterPorts()))
 	out.Lacks = diag.RefusedNetworks(e) // the cluster networks that this host cannot use
 	return out
 }

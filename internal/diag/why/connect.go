@@ -119,13 +119,7 @@ func (ct connectionTest) connectEach(ctx context.Context, targets ...netip.AddrP
 }
 
 func failedAttempts(all []attempt) []attempt {
-	var failed []attempt
-	for _, a := range all {
-		if a.err != nil {
-			failed = append(failed, a)
-		}
-	}
-	return failed
+	return slices.DeleteFunc(slices.Clone(all), func(a attempt) bool { return a.err == nil })
 }
 
 // applyResults adds steps for the test connections. A failure overrules the trace's outcome. A success does not,

@@ -108,11 +108,9 @@ func (l nameLookup) chooseContainer(ctx context.Context, name string) (container
 
 // firstOnLiveHost returns the first candidate whose host is not known to be down, or else the first of all.
 func (l nameLookup) firstOnLiveHost(candidates []container) container {
-	peers := diag.ClusterStateOf(l.options.Engine.Inside()).Peers
+	state := diag.ClusterStateOf(l.options.Engine.Inside())
 	for _, c := range candidates {
-		i := slices.IndexFunc(peers, diag.WithID(c.host))
-		hostIsDown := i >= 0 && peers[i].Down()
-		if !hostIsDown {
+		if !state.Peer(c.host).Down() {
 			return c
 		}
 	}

@@ -58,7 +58,7 @@ func (rc *remoteCheck) followToRemoteBackends(ctx context.Context, o diag.Option
 	}
 
 	for _, id := range hostIDs {
-		rc.followToBackendHost(ctx, o.Engine.Inside(), id, hostNameIn(hosts, id), rc.answers[id].Packet)
+		rc.followToBackendHost(ctx, o.Engine.Inside(), id, rc.hostName(id), rc.answers[id].Packet)
 	}
 }
 
@@ -111,11 +111,10 @@ func (rc *remoteCheck) followToBackendHost(
 	if report == nil && rc.dropIfHostIsOff(rc.packet.servicePacket.service.Network, hostID) {
 		return
 	}
-	if rc.probeTunnel(ctx, e, rc.packet.servicePacket.service.Network, hostID) == tunnelDown {
-		return
-	}
+	rc.probeTunnel(ctx, e, rc.packet.servicePacket.service.Network, hostID)
 
 	switch {
+	case !rc.trace.outcome.passes(): // the tunnel is down
 	case report == nil:
 		rc.trace.doubt(fmt.Sprintf("host %q", hostName),
 			"its daemon did not report whether its firewall and policies allow the packet", "")
@@ -149,7 +148,7 @@ func (rc *remoteCheck) connectFromOutside(
 	if rc.packet.isForServicePort() {
 		attempts = clusterState.AskClients(ctx, e, target.Addr(), diag.HostQuestion{Connect: []uint16{target.Port()}},
 			hostsToAsk)
-	} else if clientIsPeer || !hasPolicyRules(e.View(), rc.trace.receiver) {
+	} else if clientIsPeer || len(cnm.ContainerRules(e.View(), rc.trace.receiver)) == 0 {
 		// With policies, no host can stand in for the client: they may allow the one and refuse the other.
 		attempts = clusterState.AskClients(ctx, e, target.Addr(), diag.HostQuestion{Port: target.Port()}, hostsToAsk)
 	}
@@ -161,10 +160,6 @@ func (rc *remoteCheck) connectFromOutside(
 	}
 
 	rc.applyOutsideResult(attempts[0], target, clientIsPeer)
-}
-
-func hasPolicyRules(v *cnm.View, sb *cnm.Sandbox) bool {
-	return len(cnm.ContainerRules(v, sb)) > 0
 }
 
 // applyOutsideResult adds a step for another host's test connections to target. Their total loss stops the packet

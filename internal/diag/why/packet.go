@@ -1,7 +1,6 @@
 package why
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"strconv"
@@ -101,12 +100,6 @@ func (p *packet) portText() string {
 		return "icmp"
 	}
 	return strconv.Itoa(int(p.port)) + "/" + p.protocol.String()
-}
-
-// interfaceOf returns the name of the sender's interface for an endpoint. It prefers the live link with the source
-// address to the recorded name, because the runtime may have renamed the interface.
-func (p *packet) interfaceOf(ep *cnm.Endpoint) string {
-	return cmp.Or(diag.LinkWith(p.senderNamespace, p.source), ep.Interface)
 }
 
 // findSocketOnPort returns the address of a socket with the packet's protocol and the given port. Callers use it to

@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 
@@ -29,7 +30,7 @@ func describeParent(l netstate.Link) string {
 func (w *walk) sendThroughParent(ep *cnm.Endpoint, link netstate.Link, gateway netip.Addr) {
 	w.trace.note(w.packet.describeSender(),
 		fmt.Sprintf("sends from %s through its interface %q on network %q, attached to %s",
-			w.packet.source, w.packet.interfaceOf(ep), w.NetworkName(ep.NetworkID), describeParent(link)))
+			w.packet.source, cmp.Or(w.packet.senderRoute.Link, ep.Interface), w.NetworkName(ep.NetworkID), describeParent(link)))
 	nextHop := w.packet.destination
 	n := w.Networks[ep.NetworkID]
 	if gateway.IsValid() && !gateway.IsUnspecified() { // an unspecified gateway means an on-link route
@@ -57,7 +58,7 @@ func (w *walk) sendThroughParent(ep *cnm.Endpoint, link netstate.Link, gateway n
 		// The packet reaches the host through the shim link if the host answers the neighbour request for the next hop
 		// on that link. For IPv4, Linux answers ARP for all of its addresses on any link (arp_ignore). For IPv6, it
 		// answers only for the link's own addresses.
-		if shim := w.shimOf(n); shim != "" && (nextHop.Is4() || w.linkHasAddress(shim, nextHop)) {
+		if shim := w.shimOf(n); shim != "" && (nextHop.Is4() || diag.LinkWith(w.Machine.Host, nextHop) == shim) {
 			w.packet.inLink = shim
 			w.enterHostStack()
 			return

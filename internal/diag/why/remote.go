@@ -32,14 +32,6 @@ const maxSteps = 10
 // pingTime is the timeout for pinging a remote container, enough for two rounds of pings.
 const pingTime = 2*echo.Limit + 1500*time.Millisecond
 
-// hostNameIn returns the name of a host, or its short ID if it has no name.
-func hostNameIn(hosts []httpapi.ReachHost, id string) string {
-	if i := slices.IndexFunc(hosts, func(h httpapi.ReachHost) bool { return h.ID == id && h.Name != "" }); i >= 0 {
-		return hosts[i].Name
-	}
-	return cluster.ShortNode(id)
-}
-
 // followToHost traces a packet to a container on another host, by pinging the container and asking that host's daemon.
 // It fills in trace.remote.Host, and confirms or takes back the walk's provisional arrival.
 func (rc *remoteCheck) followToHost(ctx context.Context, o diag.Options) {
@@ -82,14 +74,14 @@ func (rc *remoteCheck) followToHost(ctx context.Context, o diag.Options) {
 		if reply.report == nil && rc.dropIfHostIsOff(n, p.Host) {
 			return
 		}
-		rc.applyTunnelTests(rc.probeTunnel(ctx, o.Engine.Inside(), n, p.Host), reply, pingsAreLost)
+		rc.applyTunnelTests(reply, rc.probeTunnel(ctx, o.Engine.Inside(), n, p.Host), pingsAreLost)
 		rc.dropIfPathMTUTooSmall(reply.reach, mtu)
 	}
 
-	if reply.report == nil {
-		rc.finishWithoutReport(reply.hostName, reply.err)
+	if hostName := cmp.Or(rc.hostName(p.Host), cluster.ShortNode(p.Host)); reply.report == nil {
+		rc.finishWithoutReport(hostName, reply.err)
 	} else {
-		rc.finishWithReport(reply.hostName, reply.report)
+		rc.finishWithReport(hostName, reply.report)
 	}
 }
 
@@ -106,7 +98,7 @@ func (rc *remoteCheck) pingFromSender(ctx context.Context, address netip.Addr, m
 
 // applyTunnelTests decides on a packet for a container that has answered no ping, by a probe through the tunnel and by the
 // pings between the two hosts' other containers.
-func (rc *remoteCheck) applyTunnelTests(probe probeResult, reply hostReply, pingsAreLost bool) {
+func (rc *remoteCheck) applyTunnelTests(reply hostReply, probeIsAnswered, pingsAreLost bool) {
 	// The tests between the hosts are incomplete if that host has not answered.
 	allPingsAreLost := (reply.report == nil && pingsAreLost) || (reply.report != nil && isDisconnected(reply.reach))
 	if !allPingsAreLost {
@@ -115,7 +107,7 @@ func (rc *remoteCheck) applyTunnelTests(probe probeResult, reply hostReply, ping
 
 	rc.silentTunnel = tunnel{host: rc.trace.remote.Host, network: rc.Networks[rc.trace.remote.Network]}
 	switch {
-	case probe == probeAnswered:
+	case probeIsAnswered:
 		rc.trace.doubt(betweenHosts, "no container that was pinged answers, although its host does", adviceDoctorOnBoth)
 		return
 	case reply.report == nil:
@@ -187,48 +179,34 @@ func (rc *remoteCheck) dropIfHostIsOff(n *cnm.Network, hostID string) bool {
 	return true
 }
 
-// probeResult is the result of testing a tunnel.
-type probeResult int
-
-const (
-	probeAnswered probeResult = iota
-	probeNotSent
-	// probeLost means that a single probe got no answer, which may be chance.
-	probeLost
-	// tunnelDown means that the agent's regular probes get no answers.
-	tunnelDown
-)
-
-// probeTunnel tests a network's tunnel to a host, and adds a step with the result: a drop for tunnelDown, and a doubt
-// for a probe that is lost or not sent. A tunnel that does not answer is saved for explainSilentTunnel.
-func (rc *remoteCheck) probeTunnel(ctx context.Context, e engine.Inside, n *cnm.Network, hostID string) probeResult {
-	const advice = adviceDoctorOnBoth
+// probeTunnel reports whether a host answers through a network's tunnel, and adds a step with the result: a drop if the
+// agent's regular probes get no answers, and a doubt if a single one is lost or not sent. A tunnel that does not answer is
+// saved for explainSilentTunnel.
+func (rc *remoteCheck) probeTunnel(ctx context.Context, e engine.Inside, n *cnm.Network, hostID string) bool {
 	if e.Shared == nil { // no dnet cluster, so the overlay is a swarm's
-		rc.trace.doubt(betweenHosts, "the hosts of a swarm answer no probes", advice)
-		return probeNotSent
+		rc.trace.doubt(betweenHosts, "the hosts of a swarm answer no probes", adviceDoctorOnBoth)
+		return false
 	}
 
 	host := diag.Plain(e.Shared.NameOf(hostID))
 	if e.Agent.Down(n, hostID) {
 		rc.silentTunnel = tunnel{host: hostID, network: n}
-		rc.trace.drop(betweenHosts, fmt.Sprintf("host %q answers no probes through the tunnel", host), advice)
+		rc.trace.drop(betweenHosts, fmt.Sprintf("host %q answers no probes through the tunnel", host), adviceDoctorOnBoth)
 		rc.trace.outcome.end = stopped
-		return tunnelDown
+		return false
 	}
 
 	switch answered, err := e.Probe(ctx, hostID, e.Plan(n).Encrypted); {
 	case err != nil:
-		rc.trace.doubt(betweenHosts, fmt.Sprintf("no probe could be sent to host %q: %v", host, err), advice)
-		return probeNotSent
+		rc.trace.doubt(betweenHosts, fmt.Sprintf("no probe could be sent to host %q: %v", host, err), adviceDoctorOnBoth)
 	case !answered:
 		rc.silentTunnel = tunnel{host: hostID, network: n}
-		rc.trace.doubt(betweenHosts, fmt.Sprintf("host %q did not answer a probe through the tunnel just now", host),
-			advice)
-		return probeLost
+		rc.trace.doubt(betweenHosts, fmt.Sprintf("host %q did not answer a probe through the tunnel just now", host), adviceDoctorOnBoth)
 	default:
 		rc.trace.pass(betweenHosts, fmt.Sprintf("host %q answers a probe through the tunnel", host))
-		return probeAnswered
+		return true
 	}
+	return false
 }
 
 // finishWithReport adds the steps of a host that gets the packet, and merges its result into the outcome: a drop, a
@@ -286,7 +264,6 @@ func isDisconnected(reach httpapi.ClusterReach) bool {
 
 // hostReply is the result of asking the destination host about a packet.
 type hostReply struct {
-	hostName string
 	// reach has the results of connectivity tests between that host and this one.
 	reach httpapi.ClusterReach
 	// report says what happens to the packet there. It is nil if the host did not answer, and err may then say why.
@@ -303,19 +280,19 @@ func (r hostReply) rejectsPacket() bool {
 // diagnosis, so it is returned in the reply.
 func (rc *remoteCheck) askReceiver(ctx context.Context, o diag.Options, p diag.RemotePacket) hostReply {
 	if o.Engine.Inside().Shared == nil { // swarm hosts cannot be queried
-		return hostReply{hostName: cluster.ShortNode(p.Host)}
+		return hostReply{}
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, diag.AnswerTime)
 	defer cancel()
 	hosts, err := hostsOf(ctx, o, p.Host, o.Engine.ID())
 	if err != nil {
-		return hostReply{hostName: cluster.ShortNode(p.Host), err: err}
+		return hostReply{err: err}
 	}
 
 	reach, answers, err := o.Gather(ctx, diag.HostQuestion{Packet: &p}, hosts, []string{o.Engine.ID(), p.Host})
 	rc.answers = answers
-	return hostReply{hostName: hostNameIn(reach.Hosts, p.Host), reach: reach, report: answers[p.Host].Packet, err: err}
+	return hostReply{reach: reach, report: answers[p.Host].Packet, err: err}
 }
 
 // explainSilentTunnel adds the results of checking both ends of a tunnel that has not answered. It inserts a cause before

@@ -13,21 +13,21 @@ func TestUnansweredPings(t *testing.T) {
 
 	for _, c := range []struct {
 		name    string
-		probe   probeResult
+		probe   bool // is answered
 		reply   hostReply
 		outcome string
 	}{
-		{"other containers answer", probeAnswered, hostReply{report: new(diag.Arrival)}, httpapi.OutcomeArrives},
-		{"no container answers", probeAnswered, hostReply{report: new(diag.Arrival), reach: disconnected}, httpapi.OutcomeUnknown},
-		{"silent daemon", probeAnswered, hostReply{reach: disconnected}, httpapi.OutcomeUnknown},
-		{"silent tunnel", probeLost, hostReply{report: new(diag.Arrival), reach: disconnected}, httpapi.OutcomeDropped},
-		{"silent host", probeLost, hostReply{}, httpapi.OutcomeDropped},
+		{"other containers answer", true, hostReply{report: new(diag.Arrival)}, httpapi.OutcomeArrives},
+		{"no container answers", true, hostReply{report: new(diag.Arrival), reach: disconnected}, httpapi.OutcomeUnknown},
+		{"silent daemon", true, hostReply{reach: disconnected}, httpapi.OutcomeUnknown},
+		{"silent tunnel", false, hostReply{report: new(diag.Arrival), reach: disconnected}, httpapi.OutcomeDropped},
+		{"silent host", false, hostReply{}, httpapi.OutcomeDropped},
 	} {
 		rc := &remoteCheck{state: newWalk(new(diag.Scene), diag.Options{}, packet{}).state}
 		rc.trace.remote = new(diag.RemotePacket)
 		rc.trace.outcome.end = arrived
 
-		rc.applyTunnelTests(c.probe, c.reply, true)
+		rc.applyTunnelTests(c.reply, c.probe, true)
 		if got := rc.trace.outcome.String(); got != c.outcome {
 			t.Errorf("%s: the outcome is %s, want %s: %+v", c.name, got, c.outcome, rc.trace.steps)
 		}

@@ -130,10 +130,14 @@ func (s *snapshot) attachmentsOf(sandboxID string) cnm.Attached {
 
 // macvlanLink returns an endpoint's macvlan or ipvlan link, or the zero Link if it has none.
 func (s *snapshot) macvlanLink(ep *cnm.Endpoint) netstate.Link {
-	for _, part := range s.Records.Parts(ep.Owner()) {
-		inContainer := part.Namespace != ""
+	return s.findChildLink(ep.Owner(), func(namespace string) bool { return namespace != "" })
+}
+
+// findChildLink returns an owner's macvlan or ipvlan link in a namespace that matches, or the zero Link.
+func (s *snapshot) findChildLink(owner string, matches func(namespace string) bool) netstate.Link {
+	for _, part := range s.Records.Parts(owner) {
 		for _, link := range part.Links {
-			if inContainer && (link.Kind == netstate.Macvlan || link.Kind == netstate.IPvlan) {
+			if matches(part.Namespace) && (link.Kind == netstate.Macvlan || link.Kind == netstate.IPvlan) {
 				return link
 			}
 		}
@@ -147,29 +151,7 @@ func (s *snapshot) shimOf(n *cnm.Network) string {
 	if n == nil {
 		return ""
 	}
-	for _, part := range s.Records.Parts(n.Owner()) {
-		inHostNamespace := part.Namespace == ""
-		for _, link := range part.Links {
-			if inHostNamespace && (link.Kind == netstate.Macvlan || link.Kind == netstate.IPvlan) {
-				return link.Name
-			}
-		}
-	}
-	return ""
-}
-
-// linkHasAddress reports whether an address is assigned to the named link of the host.
-func (s *snapshot) linkHasAddress(link string, address netip.Addr) bool {
-	l, found := s.Machine.Host.Link(link)
-	if !found {
-		return false
-	}
-	for _, prefix := range l.Addresses {
-		if prefix.Addr() == address {
-			return true
-		}
-	}
-	return false
+	return s.findChildLink(n.Owner(), func(namespace string) bool { return namespace == "" }).Name
 }
 
 // tunnelTo looks up which remote host has a container address in an overlay network. It returns the IP address and UDP
@@ -203,15 +185,6 @@ func (s *snapshot) bridgeOf(ep *cnm.Endpoint) string {
 		return diag.BridgeOf(s.Records, n).Name
 	}
 	return ""
-}
-
-func (s *snapshot) hasAddress(sb *cnm.Sandbox, address netip.Addr) bool {
-	for _, ep := range s.Members[sb.ID] {
-		if diag.HasAddress(ep, address) {
-			return true
-		}
-	}
-	return false
 }
 
 // reachedByLoopback reports whether packets sent to the host's IPv4 loopback address can be DNATed to the given

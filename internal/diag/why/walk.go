@@ -43,7 +43,7 @@ func (w *walk) sendPacket() {
 // sendFromContainer follows the packet out of the sending container, along the route that checkSender has found.
 // It sets the packet's source address, and the host link on which the packet arrives.
 func (w *walk) sendFromContainer() {
-	if w.packet.senderNamespace.Local(w.packet.destination) || w.hasAddress(w.packet.container, w.packet.destination) {
+	if w.packet.senderNamespace.Local(w.packet.destination) || w.sandboxAt(w.packet.destination) == w.packet.container {
 		w.packet.source = w.packet.destination
 		w.trace.receiver = w.packet.container
 		what := fmt.Sprintf("%s is the container itself: the packet does not leave it", w.packet.destination)
@@ -57,12 +57,7 @@ func (w *walk) sendFromContainer() {
 		return
 	}
 
-	// Unless the user gave a source address, take the endpoint's first one in the destination's IP family.
-	for _, prefix := range diag.AddressesOf(ep) {
-		if !w.packet.source.IsValid() && prefix.Addr().Is4() == w.packet.destination.Is4() {
-			w.packet.source = prefix.Addr()
-		}
-	}
+	w.packet.source = cmp.Or(w.packet.source, w.packet.senderRoute.Source, addressLike(ep, w.packet.destination))
 	if link := w.macvlanLink(ep); link.Name != "" {
 		w.sendThroughParent(ep, link, hop) // macvlan and ipvlan networks have no policies
 		return
@@ -77,7 +72,7 @@ func (w *walk) sendFromContainer() {
 	}
 
 	what := fmt.Sprintf("sends from %s through its interface %q on network %q to the gateway %s",
-		w.packet.source, w.packet.interfaceOf(ep), w.NetworkName(ep.NetworkID), hop)
+		w.packet.source, cmp.Or(w.packet.senderRoute.Link, ep.Interface), w.NetworkName(ep.NetworkID), hop)
 	w.trace.note(w.packet.describeSender(), what)
 	if !w.Machine.Host.Local(hop) {
 		w.trace.exitHost(w.packet.describeSender(),
@@ -141,25 +136,16 @@ func (w *walk) tryRuntimeBridge() bool {
 
 // whyNoRoute returns the reason why the sending container has no default route in the destination's IP family.
 func (w *walk) whyNoRoute() string {
-	endpoints := w.Members[w.packet.container.ID]
-	if len(endpoints) == 0 {
+	if len(w.Members[w.packet.container.ID]) == 0 {
 		return "it is not connected to any network"
 	}
-
-	family := "IPv4"
-	if w.packet.destination.Is6() {
-		family = "IPv6"
-	}
-
-	allInternal := true
-	for _, ep := range endpoints {
-		n := w.Networks[ep.NetworkID]
-		allInternal = allInternal && n != nil && n.Internal
-	}
-	if allInternal {
+	if diag.HasOnlyInternalNetworks(w.options.Engine.View(), w.packet.container) {
 		return "it is on internal networks only, which have no default route"
 	}
-	return "none of its networks has a gateway for " + family
+	if w.packet.destination.Is6() {
+		return "none of its networks has a gateway for IPv6"
+	}
+	return "none of its networks has a gateway for IPv4"
 }
 
 // sendWithinNetwork follows a packet from the sender's endpoint ep to a destination in the same subnet: the host, a
@@ -169,7 +155,7 @@ func (w *walk) sendWithinNetwork(ep *cnm.Endpoint) {
 	bridge := w.bridgeOf(ep)
 	network := w.describeNetwork(ep.NetworkID)
 	what := fmt.Sprintf("%s is on its own %s: it sends from %s through its interface %q",
-		w.packet.destination, network, w.packet.source, w.packet.interfaceOf(ep))
+		w.packet.destination, network, w.packet.source, cmp.Or(w.packet.senderRoute.Link, ep.Interface))
 	w.trace.note(w.packet.describeSender(), what)
 
 	if bridge != "" && w.Machine.Host.Local(w.packet.destination) {
