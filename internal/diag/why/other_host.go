@@ -72,9 +72,6 @@ func (w *walk) traceOnDestinationHost(ctx context.Context, q question, host agen
 	forwarded := q.Question
 	forwarded.Host = host.ID
 	forwarded.Connect = new(q.Connect == nil || *q.Connect) // the test from outside is on by default
-	if host.Reach != nil && host.Reach.Translated && host.Address == w.packet.destination {
-		forwarded.To = diag.PlaceHost // an earlier release does not know its public address
-	}
 
 	answer, err := w.askDestinationHost(ctx, q, forwarded)
 	if err != nil {
