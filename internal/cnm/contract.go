@@ -129,8 +129,6 @@ type AddressRequest struct {
 	Endpoint, Rights string
 	// Holder names the container or service, so that it can get the address that it last had; see [HolderOf].
 	Holder string
-	// Returning is the value of the endpoint's label [LabelReturning].
-	Returning string
 }
 
 // Address is an IP address that an IPAM driver allocated, with the prefix length of its subnet.

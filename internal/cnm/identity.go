@@ -9,19 +9,12 @@ import (
 	"strings"
 )
 
-// LabelReturning is a label on a Docker container's endpoint. It predicts which of the containers whose addresses are held
-// is starting again: its value is that container's name, or NobodyReturns. It is absent if the plugin cannot tell.
-const LabelReturning = "dnet.plugin.returning"
-
-// NobodyReturns is the value of LabelReturning for a container with another name or other labels. No container has this name.
-const NobodyReturns = "-"
-
 // Identity sums up the names and labels of a runtime's container on one network. Unlike [RightsOf], it leaves out the IDs
 // that change with each start. A field is empty until the runtime has reported it.
 type Identity struct {
 	// Name is the container's name.
 	Name string `json:"name,omitempty"`
-	// Labels is the [DigestLabels] of the container's own labels.
+	// Labels is a digest of the container's own labels.
 	Labels string `json:"labels,omitempty"`
 	// Access is a digest of all names and labels by which DNS, services and policies match the endpoint.
 	Access string `json:"access,omitempty"`
@@ -36,7 +29,7 @@ func IdentityOf(ep *Endpoint, sb *Sandbox) Identity {
 	out := Identity{Name: RuntimeName(sb, []*Endpoint{ep})}
 	isReported := sb.Runtime.ID != "" && ep.Labels[LabelRuntimeLabels] != LabelsPending
 	if isReported || len(sb.Runtime.Labels) > 0 {
-		out.Labels = DigestLabels(sb.Runtime.Labels)
+		out.Labels = digestLabels(sb.Runtime.Labels)
 	}
 	if !isReported {
 		return out
@@ -52,7 +45,7 @@ func IdentityOf(ep *Endpoint, sb *Sandbox) Identity {
 	}
 	labels["\nnames"] = strings.Join(slices.Sorted(slices.Values(names)), "\n") // no label has this key
 
-	out.Access = DigestLabels(labels)
+	out.Access = digestLabels(labels)
 	return out
 }
 
@@ -65,8 +58,8 @@ func (i Identity) Contradicts(other Identity) bool {
 	return differs(i.Name, other.Name) || differs(i.Labels, other.Labels) || differs(i.Access, other.Access)
 }
 
-// DigestLabels returns a hash of a set of labels.
-func DigestLabels(labels map[string]string) string {
+// digestLabels returns a hash of a set of labels.
+func digestLabels(labels map[string]string) string {
 	sum := sha256.New()
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		_, _ = fmt.Fprintf(sum, "%q=%q,", key, labels[key])

@@ -6,7 +6,7 @@
 // floating addresses, a third a full disk, and a quarter distant hosts. "make test" runs 80 seeds.
 //
 // Whenever a kernel has changed, it checks that no address or name has two holders, and that no policy, VIP or DNS name gives a
-// container the rights of an earlier holder of its address, also if the address has returned on a wrong prediction. A reachable container must have every policy that was confirmed before
+// container the rights of an earlier holder of its address, also if the address has returned behind a fence. A reachable container must have every policy that was confirmed before
 // it started, and a declared service must last until it is deleted. No packet may pass that the policies forbid for its real sender,
 // even if a restore has given its address to a second container, or the receiver's host has left the cluster.
 //

@@ -81,8 +81,8 @@ type containerSpec struct {
 	address                   netip.Addr
 	// heirOf is the ID of an earlier container, whose IPv4 address it asks for.
 	heirOf int
-	// holder is set for a container whose runtime reports it after its start. prediction is its cnm.LabelReturning.
-	holder, prediction string
+	// holder is set for a container whose runtime reports it after its start.
+	holder string
 }
 
 // event is one step. Its kind says which fields count. An event that does not apply when its turn comes is skipped.

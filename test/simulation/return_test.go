@@ -18,7 +18,7 @@ const (
 )
 
 // addReturns ends some histories with restarts of one container while another host acknowledges nothing. The next container
-// may have other names and labels, whatever was predicted. checkRights then shows whether the fence holds.
+// may have other names and labels. checkRights then shows whether the fence holds.
 func addReturns(seed uint64, base history) history {
 	const stream = 11
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, stream)), history: base}
@@ -57,7 +57,6 @@ func addReturns(seed uint64, base history) history {
 
 	for range 4 {
 		next := running.container
-		next.prediction = pick(g, next.name, next.name, next.name, "")
 		switch g.IntN(6) {
 		case 0:
 			next.app = pick(g, appLabels()...)
@@ -82,7 +81,6 @@ func addReturns(seed uint64, base history) history {
 func (c containerSpec) addPluginLabels(draft *engine.Endpoint) {
 	if c.holder != "" {
 		draft.Labels[cnm.LabelHolder] = c.holder
-		draft.Labels[cnm.LabelReturning] = c.prediction
 		draft.Labels["dnet.plugin.request"] = fmt.Sprint(c.id)
 	}
 }

@@ -385,7 +385,7 @@ func (a *allocator) allocateForEndpoint(ctx context.Context, subnets []cnm.Subne
 	for _, subnet := range subnets {
 		allocated, err := a.address(ctx, cnm.AddressRequest{
 			PoolID: subnet.Pool.ID, Address: want, Subnets: swarmSubnets, Serial: serial, MAC: ep.MAC, Options: ep.IPAMOptions,
-			Endpoint: ep.ID, Rights: a.rights, Holder: a.holder, Returning: ep.Labels[cnm.LabelReturning],
+			Endpoint: ep.ID, Rights: a.rights, Holder: a.holder,
 		})
 		if errors.Is(err, cnm.Exhausted) {
 			exhausted = err
