@@ -85,6 +85,9 @@ type Operation struct {
 	Locks func(*cnm.View) []Lock
 	// Edit returns the change to commit. A nil change commits nothing.
 	Edit func(*cnm.View) (*cnm.Change, error)
+	// Observe, if not nil, reads the kernel for the change's Found. It runs after the features' Reserve, in which they take
+	// locks of their own. An earlier reading could predate a commit that held one of those.
+	Observe func() error
 	// Try, if true, makes [Core.Do] return a Conflict error instead of waiting for a lock that another operation holds.
 	Try bool
 }
@@ -109,7 +112,7 @@ func (c *Core) Do(ctx context.Context, op Operation) (*cnm.Change, error) {
 		}
 		change, err := op.Edit(c.View())
 		if err == nil && change != nil {
-			err = c.Commit(ctx, change)
+			err = c.commit(ctx, change, op.Observe)
 		}
 		release()
 		if err != nil || change == nil {
@@ -127,7 +130,12 @@ func same(a, b []Lock) bool {
 // Commit reserves resources for a change, stores its records, applies it to the kernel and makes the records visible in
 // View. It rolls everything back on failure. It is the only way to change the stored records. The caller holds the
 // locks of the existing records in the change.
-func (c *Core) Commit(ctx context.Context, change *cnm.Change) (err error) {
+func (c *Core) Commit(ctx context.Context, change *cnm.Change) error {
+	return c.commit(ctx, change, nil)
+}
+
+// commit implements Commit. For observe, see [Operation.Observe].
+func (c *Core) commit(ctx context.Context, change *cnm.Change, observe func() error) (err error) {
 	done := func() {}
 	defer func() { done() }() // runs after any rollback
 	var u undo.Stack
@@ -135,6 +143,11 @@ func (c *Core) Commit(ctx context.Context, change *cnm.Change) (err error) {
 	before := c.View()
 	if err := c.reserve(ctx, &u, before, change); err != nil {
 		return err
+	}
+	if observe != nil {
+		if err := observe(); err != nil {
+			return err
+		}
 	}
 	change.DropUnchanged()
 	before = before.PinSelf() // freeze this host's own record, so that the old and new kernel state are computed from the same version
@@ -152,7 +165,7 @@ func (c *Core) Commit(ctx context.Context, change *cnm.Change) (err error) {
 	if there, wanted, err = c.withFastPaths(before, after, change, there, wanted); err != nil {
 		return err
 	}
-	done = c.underWay.add(change, wanted)
+	done = c.underWay.add(change, there, wanted)
 	beside := make(chan error, 1)
 	go func() { beside <- change.RunDuring(ctx) }()
 	err = c.storeAndApply(ctx, &u, change, there, wanted)

@@ -66,10 +66,13 @@ func (o *owners) touched(names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return o.ended[name] > 0 || o.count[name] > 0 })
 }
 
-// add registers a running commit under the owner tags of its records and of its desired kernel state. Call the returned
-// function when the commit ends.
-func (o *owners) add(change *cnm.Change, wanted []netstate.Part) (done func()) {
+// add registers a running commit under the owner tags of its records and of the kernel state before and after it. Call the
+// returned function when the commit ends.
+func (o *owners) add(change *cnm.Change, there, wanted []netstate.Part) (done func()) {
 	names := make(map[string]bool)
+	for _, p := range there {
+		names[p.Owner] = true
+	}
 	for _, p := range wanted {
 		names[p.Owner] = true
 	}
