@@ -312,6 +312,11 @@ func (a *applier) deleteLinks(run netstate.Changes) error {
 	}
 	// Deleting a veth also deletes its peer, so the cache is stale.
 	clear(a.known)
+	if a.space.name == "" {
+		for _, index := range ours {
+			a.h.removals.add(wholeLink(index))
+		}
+	}
 	d, err := a.h.reaper.start(a.ctx, a.space, ours)
 	if err == nil && slices.ContainsFunc(run, func(c netstate.Change) bool { return !c.NoWait }) {
 		err = d.wait(a.ctx)

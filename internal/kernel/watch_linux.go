@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"net/netip"
 	"os"
 	"slices"
 	"sync"
@@ -137,9 +138,13 @@ func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, n
 	}
 }
 
-// needsRepair reports whether a deleted address or route may have been ours. It filters out a common case: whenever another
-// runtime's container stops, its veth loses its IPv6 link-local address, which must not trigger a repair of the whole host.
+// needsRepair reports whether a deleted address or route may have been ours. It filters out two common cases, which must not
+// trigger a repair of the whole host. A link that this process deletes takes its addresses, routes and entries with it. And
+// whenever another runtime's container stops, its veth loses its IPv6 link-local address.
 func (t *linkTracker) needsRepair(d rtnl.Deletion) bool {
+	if t.h.removals.hasLink(d.Link) {
+		return false
+	}
 	if address := d.Address.Prefix.Addr(); address.Is6() && address.IsLinkLocalUnicast() {
 		_, ours := t.links[d.Address.Link]
 		return ours || d.Address.Protocol == rtnl.Protocol
@@ -148,7 +153,8 @@ func (t *linkTracker) needsRepair(d rtnl.Deletion) bool {
 }
 
 // removals tracks the neighbour and FDB entries that this process is deleting on purpose, as it does whenever a
-// container stops on another host. Watch does not report those entries as lost.
+// container stops on another host. Watch does not report those entries as lost. It tracks links too, because their deletion
+// removes all that they have.
 type removals struct {
 	mu      sync.Mutex // guards entries
 	entries map[rtnl.Entry]time.Time
@@ -173,6 +179,17 @@ func (r *removals) add(entry rtnl.Entry) {
 		maps.DeleteFunc(r.entries, func(_ rtnl.Entry, at time.Time) bool { return time.Since(at) > removalEventTimeout })
 	}
 	r.entries[entry] = time.Now()
+}
+
+// wholeLink returns the key of a link in removals.entries. No neighbour entry of ours has the unspecified address.
+func wholeLink(index int) rtnl.Entry { return rtnl.Entry{Link: index, IP: netip.IPv4Unspecified()} }
+
+// hasLink reports whether this process recently deleted the host link with the given index.
+func (r *removals) hasLink(index int) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	at, ours := r.entries[wholeLink(index)]
+	return ours && time.Since(at) <= removalEventTimeout
 }
 
 // take reports whether this process recently deleted the given neighbour or FDB entry on purpose. It also removes the

@@ -10,15 +10,18 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Deletion is a netlink notice that a neighbour or FDB entry was removed. A zero Entry means that an address, or one of
-// our routes, was removed.
+// Deletion is a netlink notice that an address, one of our routes, or a neighbour or FDB entry was removed.
 type Deletion struct {
+	// Link is the index of the link that had the object, or zero if it is unknown.
+	Link int
+	// Entry is set for a neighbour or FDB entry, and for an unreachable route.
 	Entry Entry
 	// Address is set if an address was deleted.
 	Address Addr
 }
 
-// Entry identifies a neighbour entry by its IP address, or a tunnel's FDB entry by its MAC address.
+// Entry identifies a neighbour entry by its IP address, or a tunnel's FDB entry by its MAC address. Without a link,
+// it identifies an unreachable route by the first address of its destination.
 type Entry struct {
 	Link int // interface index
 	IP   netip.Addr
@@ -31,18 +34,27 @@ func ParseDeletions(datagram []byte) (out []Deletion) {
 		switch m.Type {
 		case unix.RTM_DELADDR:
 			address, _ := parseAddr(m.Body) // a malformed one counts as any other deletion
-			out = append(out, Deletion{Address: address})
+			out = append(out, Deletion{Link: address.Link, Address: address})
 		case unix.RTM_DELROUTE:
 			if len(m.Body) >= unix.SizeofRtMsg && nl.DeserializeRtMsg(m.Body).Protocol == Protocol {
-				out = append(out, Deletion{})
+				out = append(out, lostRoute(m.Body))
 			}
 		case unix.RTM_DELNEIGH:
 			if entry, ok := lostEntry(m.Body); ok {
-				out = append(out, Deletion{Entry: entry})
+				out = append(out, Deletion{Link: entry.Link, Entry: entry})
 			}
 		}
 	})
 	return out
+}
+
+// lostRoute describes the route in an RTM_DELROUTE message.
+func lostRoute(body []byte) Deletion {
+	route, _ := parseRoute(body) // a malformed one counts as any other deletion
+	if route.Unreachable {
+		return Deletion{Entry: Entry{IP: route.Destination.Addr()}}
+	}
+	return Deletion{Link: route.Link}
 }
 
 // lostEntry returns the entry in an RTM_DELNEIGH message, and reports whether it can be one of ours. An FDB entry
