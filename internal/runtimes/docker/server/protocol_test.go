@@ -71,6 +71,17 @@ func ask(t testing.TB, s http.Handler, verb, method, body string) reply {
 	return out
 }
 
+// Docker repeats a request without its body if the connection has broken.
+func TestRequestWithoutItsBody(t *testing.T) {
+	s := newEmpty(t, newController(t))
+
+	for _, method := range []string{protocol.Join, protocol.Leave, protocol.RequestAddress} {
+		if got := ask(t, s, http.MethodPost, method, ""); !strings.Contains(got.Err, "the dnet daemon has restarted") {
+			t.Errorf("%s: got %q", method, got.text)
+		}
+	}
+}
+
 // TestEachMethod asks each method something that it can answer without a controller.
 func TestEachMethod(t *testing.T) {
 	const id = `"NetworkID":"n1"`
