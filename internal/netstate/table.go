@@ -29,7 +29,7 @@ type Balancers struct {
 
 // BalancerGroup holds the VIPs and backends of a subset of the services in a [Balancers] table.
 type BalancerGroup struct {
-	// Backends maps each VIP to the addresses of its backends, of which there is at least one.
+	// Backends maps each VIP to the addresses of its backends. A VIP with an empty list refuses TCP connections.
 	Backends map[netip.Addr][]netip.Addr
 }
 
@@ -50,7 +50,7 @@ func (b Balancers) CountsExcept(vips map[netip.Addr][]netip.Addr) map[int]bool {
 	out := make(map[int]bool)
 	for _, g := range b.Groups {
 		for vip, backends := range g.Backends {
-			if !out[len(backends)] && vips[vip] == nil {
+			if _, isExcepted := vips[vip]; !isExcepted {
 				out[len(backends)] = true
 			}
 		}

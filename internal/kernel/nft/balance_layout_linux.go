@@ -65,7 +65,7 @@ func balanceElements(targets map[netip.Addr][]netip.Addr) setElements {
 			case vip.Is6() != (f.suffix == ipv6):
 			case len(backends) == 1:
 				single.put(backends[0].AsSlice(), vip.AsSlice())
-			case len(backends) > 1:
+			default:
 				counts.lead(expr.VerdictJump, chainAmong(len(backends)), vip.AsSlice())
 				for i, backend := range backends {
 					indexed.put(backend.AsSlice(), vip.AsSlice(), native(uint32(i)))
@@ -114,6 +114,11 @@ func chainAmong(count int) string { return fmt.Sprint("among-", count) }
 func among(count int) chain {
 	out := chain{name: chainAmong(count)}
 	for _, f := range families() {
+		if count == 0 {
+			out.rules = append(out.rules, f.refuseOwnTCP())
+			continue
+		}
+
 		const chooser = unix.NFT_REG32_08 // well past the registers of the map's key
 		protocol := chooser + f.bytes/4
 		port := &expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offsetSourcePort, Len: 2, DestRegister: protocol + 1}
@@ -123,4 +128,14 @@ func among(count int) chain {
 			inMap(f.named(setBackends)), f.translate()))
 	}
 	return out
+}
+
+// refuseOwnTCP returns a rule that refuses the TCP connections that the namespace opens. It sends them to port 0 of their own
+// source address, where no socket can listen. "reject" would need another kernel module, and before Linux 5.9 it cannot be
+// reached from the prerouting hook, which shares the chain.
+func (f family) refuseOwnTCP() rule {
+	return static("refuse TCP connections to a VIP without backends", f.is(),
+		meta(expr.MetaKeyL4PROTO, register1), equals(unix.IPPROTO_TCP), isLocal(&expr.Fib{FlagSADDR: true}),
+		f.address(f.source, register1), match{&expr.Immediate{Register: register2, Data: []byte{0, 0}}},
+		match{&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(f.protocol), RegAddrMin: register1, RegProtoMin: register2, Specified: true}})
 }

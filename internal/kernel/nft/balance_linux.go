@@ -16,7 +16,8 @@ import (
 type Balance struct {
 	// Table is the table's name, in family inet.
 	Table string
-	// Targets maps each VIP to its backend addresses. A hash of the source address and port picks one.
+	// Targets maps each VIP to its backend addresses. A hash of the source address and port picks one. A VIP without
+	// any refuses the TCP connections that the namespace opens.
 	Targets map[netip.Addr][]netip.Addr
 	// Was, if not nil, holds the previous backends of the VIPs that are changing. [Balance.Apply] then writes only the
 	// differences between this field and Targets, and leaves other VIPs alone. If the field is nil, Apply reads the
@@ -33,7 +34,9 @@ type Balance struct {
 // The returned closeSocket function may take 10 ms, so callers run it in the background. It is nil if there is an
 // error.
 func (b Balance) Apply() (fresh []netip.Addr, closeSocket func() error, err error) {
-	had := b.Was
+	had := maps.Clone(b.Was)
+	maps.DeleteFunc(had, func(_ netip.Addr, backends []netip.Addr) bool { return len(backends) == 0 })
+
 	closeSocket, err = update("change services", func(s socket) (err error) {
 		if b.Was != nil {
 			return b.change(s)
@@ -47,8 +50,8 @@ func (b Balance) Apply() (fresh []netip.Addr, closeSocket func() error, err erro
 	if err != nil {
 		return nil, nil, err
 	}
-	for vip := range b.Targets {
-		if _, was := had[vip]; !was {
+	for vip, backends := range b.Targets {
+		if _, was := had[vip]; !was && len(backends) > 0 {
 			fresh = append(fresh, vip)
 		}
 	}
@@ -86,7 +89,7 @@ func (b Balance) change(s socket) error {
 func backendCounts(targets map[netip.Addr][]netip.Addr) map[int]bool {
 	out := make(map[int]bool)
 	for _, backends := range targets {
-		if len(backends) > 1 {
+		if len(backends) != 1 {
 			out[len(backends)] = true
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -46,6 +47,7 @@ func TestBalance(t *testing.T) {
 			balance.Was = now
 		}
 		for family, address := range service {
+			balance.Targets[address] = nil
 			for slot := range slots {
 				balance.Targets[address] = append(balance.Targets[address], targets[family][use(slot)])
 			}
@@ -91,6 +93,21 @@ func TestBalance(t *testing.T) {
 			}
 		}
 	}
+	for _, part := range []bool{true, false} {
+		apply(0, part, all)
+		for family, address := range service {
+			_, err := kerneltest.Ask(spaces[0], family, netip.AddrPortFrom(address, 80).String(), kerneltest.Limit)
+			if !errors.Is(err, syscall.ECONNREFUSED) {
+				t.Errorf("%s: a VIP without backends gives %v, want a refusal", family, err)
+			}
+		}
+
+		apply(1, part, last)
+		if got := answers("tcp4"); len(got) != 1 {
+			t.Errorf("after the refusals, answers are from %v", got)
+		}
+	}
+
 	// A container that may change its own packet filter can have others than it was given.
 	_, err := applyIn(spaces[0], nft.Balance{Table: "libnetwork-services", Was: map[netip.Addr][]netip.Addr{netip.MustParseAddr("10.0.0.201"): targets["tcp4"][:1]}})
 	if !errors.Is(err, nft.ErrOtherwise) {
