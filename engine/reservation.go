@@ -10,10 +10,14 @@ import (
 )
 
 // ReserveService keeps a service and its VIPs until [Inside.ReleaseService], with or without backends. It creates the
-// service if needed, and replaces an earlier reservation of the same owner.
+// service if needed, and replaces an earlier reservation of the same owner. The owner's other services lose the reservation's links.
 func (e Inside) ReserveService(ctx context.Context, n *Network, name string, r cnm.Reservation) (err error) {
 	defer e.begin("update service")(&err)
 	if err := errors.Join(cnm.CheckHostName(name), cnm.CheckReservation(r)); err != nil {
+		return err
+	}
+
+	if err := e.takeLinks(ctx, n, name, r); err != nil {
 		return err
 	}
 
@@ -34,6 +38,25 @@ func (e Inside) ReserveService(ctx context.Context, n *Network, name string, r c
 	}
 
 	return e.editReservations(ctx, n, find(), r.Owner, r)
+}
+
+// takeLinks removes the links of a service's new reservation from its owner's other reservations in the network.
+func (e Inside) takeLinks(ctx context.Context, n *Network, name string, taker cnm.Reservation) error {
+	isTaken := func(link string) bool { return slices.Contains(taker.Links, link) }
+
+	for service := range cnm.DirectoryOf(e.View(), n.ID).Services() {
+		for _, r := range service.Reservations {
+			if r.Owner != taker.Owner || slices.Contains(service.Names, name) {
+				continue
+			}
+
+			r.Links = slices.DeleteFunc(slices.Clone(r.Links), isTaken)
+			if err := e.editReservations(ctx, n, *service, r.Owner, r); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // ReleaseService ends an owner's reservation of a service, if it has one. A service that no user has created or changed is

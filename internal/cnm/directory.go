@@ -21,6 +21,8 @@ type Directory struct {
 	at                               immutable.Map[netip.Addr, namedSet]
 	// askingForDNSRR holds the backends that have Named.DNSRRFor, keyed by that name.
 	askingForDNSRR nameIndex
+	// linking holds the services whose reservations have links, keyed by the link's alias.
+	linking nameIndex
 }
 
 type (
@@ -139,6 +141,9 @@ func (d *Directory) index(one *Named, edit func(namedSet) namedSet) {
 	}
 	for _, address := range one.Addresses {
 		d.at = editSet(d.at, address, edit)
+	}
+	for _, alias := range LinksOfService(one) {
+		d.linking = editSet(d.linking, alias, edit)
 	}
 	if one.DNSRRFor != "" {
 		d.askingForDNSRR = editSet(d.askingForDNSRR, one.DNSRRFor, edit)

@@ -52,30 +52,13 @@ func isSuperseded(all []Supersession, host string, labels map[string]string) boo
 	})
 }
 
-// supersede withholds all of a container's names, except for the last, which is its ID.
+// supersede withholds the names of a container that a [Supersession] selects.
 func (n *Named) supersede() {
-	last := len(n.Names) - 1
-	withheld := make(map[string]string)
-	for _, name := range n.AllNames() {
-		if name != n.Names[last] {
-			withheld[name] = BackendSuperseded
-		}
-	}
-
-	n.Names = n.Names[last:]
-	n.Withheld = withheld
-	n.NotListening = nil
+	n.withholdAll(BackendSuperseded)
 	n.DNSRRFor = ""
-	n.Listing = nil // a proxy that reads the Docker API would send it traffic
 }
 
 // SupersededNames returns the sorted names that a container has lost to a [Supersession].
-func SupersededNames(container *Named) (names []string) {
-	for name, reason := range container.Withheld {
-		if reason == BackendSuperseded {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
+func SupersededNames(container *Named) []string {
+	return NamesWithheldFor(container, BackendSuperseded)
 }

@@ -29,6 +29,7 @@ type container struct {
 	ResolvConfPath string
 	State          struct {
 		Running, Paused bool
+		Pid             int
 		StartedAt       string
 		Health          struct{ Status string }
 	}
@@ -209,6 +210,8 @@ func (a api) events(ctx context.Context, l listener) error {
 	types, actions := `"container","network"`, `"health_status","rename","connect","disconnect","pause","unpause","destroy","remove"`
 	if l.signalled != nil {
 		types, actions = types+`,"daemon"`, actions+`,"create","kill","reload"`
+	} else {
+		actions += `,"start"` // podman 4 restarts a container in its old namespace, without calling the plugin
 	}
 	selected := `{"type":[` + types + `],"event":[` + actions + `]}`
 	// Docker sends the response header before it subscribes to events. The "since" parameter replays any events from

@@ -190,6 +190,8 @@ type dockerHost struct {
 	containers *Containers
 	// config holds more fields of the containers' Config, each followed by a comma.
 	config string
+	// pid is what the API reports as the containers' main process.
+	pid int
 }
 
 func newDockerHost(t *testing.T) *dockerHost {
@@ -247,8 +249,8 @@ func (h *dockerHost) run(name string) (key, namespace, link string) {
 
 func (h *dockerHost) report(name string, running bool) {
 	h.api.replies.Store("/containers/"+name+"/json", fmt.Sprintf(
-		`{"Id": %q, "Name": "/%[1]s", "State": {"Running": %t}, "Config": {%s "Labels": {"dnet.service": "shop"}}, "NetworkSettings": {"Networks": {"app": {"EndpointID": %[1]q}}}}`,
-		name, running, h.config))
+		`{"Id": %q, "Name": "/%[1]s", "State": {"Running": %t, "Pid": %d}, "Config": {%s "Labels": {"dnet.service": "shop"}}, "NetworkSettings": {"Networks": {"app": {"EndpointID": %[1]q}}}}`,
+		name, running, h.pid, h.config))
 }
 
 func (h *dockerHost) awaitGone() {

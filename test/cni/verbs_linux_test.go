@@ -157,6 +157,16 @@ func deleteNamespace(t testing.TB, path string) {
 	}
 }
 
+// podman skips the teardown of a container whose namespace is gone.
+func TestSuccessorGetsThePortOfADeadContainer(t *testing.T) {
+	m := newMachine(t)
+	dead := m.container()
+	m.must(m.call("ADD", dead, published(8080)))
+
+	deleteNamespace(t, dead.netns)
+	m.must(m.call("ADD", m.container(), published(8080)))
+}
+
 // TestAddTwice: an attachment that lives is not made again; one whose container is gone is.
 func TestAddTwice(t *testing.T) {
 	m := newMachine(t)

@@ -281,12 +281,23 @@ func (h *Host) Drift() error {
 	return cnm.Wrap(h.String(), errors.Join(err, h.IngressTrouble()))
 }
 
-// Backends returns the addresses that a VIP leads to in the container's namespace, sorted.
-func (c *Container) Backends(vip netip.Addr) (out []netip.Addr) {
+// vips returns the backends of each VIP in the container's namespace.
+func (c *Container) vips() map[netip.Addr][]netip.Addr {
 	for _, table := range c.Host.Kernel().Tables(c.Sandbox.Namespace.Path) {
 		if balancers, is := table.(netstate.Balancers); is {
-			out = balancers.Except(netstate.Balancers{})[vip]
+			return balancers.Except(netstate.Balancers{})
 		}
 	}
-	return slices.Compact(slices.SortedFunc(slices.Values(out), netip.Addr.Compare))
+	return nil
+}
+
+// IsRefused reports whether the container's connections to a VIP are refused.
+func (c *Container) IsRefused(vip netip.Addr) bool {
+	backends, isListed := c.vips()[vip]
+	return isListed && len(backends) == 0
+}
+
+// Backends returns the addresses that a VIP leads to in the container's namespace, sorted.
+func (c *Container) Backends(vip netip.Addr) []netip.Addr {
+	return slices.Compact(slices.SortedFunc(slices.Values(c.vips()[vip]), netip.Addr.Compare))
 }

@@ -52,6 +52,9 @@ func TestReservedVIPLastsUntilItsLastRelease(t *testing.T) {
 		s.here.Start()
 		s.Advance(time.Hour)
 		s.wantAnswer("without a backend", s.watcher, "web", vip)
+		if !s.watcher.IsRefused(vip) {
+			s.T.Error("the VIP without a backend does not refuse connections")
+		}
 
 		second := s.there.MustAttach(s.shop, engine.Endpoint{Name: "web2", Service: "web"})
 		s.Advance(time.Second)
@@ -136,5 +139,65 @@ func TestLinkAliasResolvesLikeItsService(t *testing.T) {
 		s.wantAnswer("after dnsrr", s.watcher, "fastcgi", service.Addresses...)
 		s.reserve(s.there, cnm.Reservation{Owner: "blog"})
 		s.wantAnswer("after the link's removal", s.watcher, "fastcgi", addressOf(one), addressOf(two))
+	})
+}
+
+// The containers of a link's former service keep its alias until they are recreated.
+func TestLinkMovesToAnotherService(t *testing.T) {
+	runHolding(t, func(s *holdSite) {
+		link := func(h *rig.Host, owner, service string) netip.Addr {
+			must(s.Cluster, h.ReserveService(s.T.Context(), s.shop, service, cnm.Reservation{Owner: owner, Links: []string{"backend"}}))
+			s.Advance(time.Second)
+			return cnm.DirectoryOf(h.View(), s.shop.ID).Service(service).Addresses[0]
+		}
+		start := func(h *rig.Host, service string) {
+			h.MustAttach(s.shop, engine.Endpoint{Name: service + "1", Service: service, MyAliases: []string{"backend"}})
+			s.Advance(time.Second)
+		}
+
+		start(s.there, "blue")
+		blue := link(s.there, "blog", "blue")
+		s.wantAnswer("at first", s.watcher, "backend", blue)
+
+		green := link(s.here, "blog", "green")
+		start(s.here, "green")
+		s.wantAnswer("after the move", s.watcher, "backend", green)
+
+		link(s.here, "blog", "blue")
+		s.wantAnswer("after the move back", s.watcher, "backend", blue)
+
+		start(s.here, "red")
+		s.wantAnswer("beside another project's link", s.watcher, "backend", blue, link(s.here, "wiki", "red"))
+	})
+}
+
+func TestExitedContainerIsInNoAnswer(t *testing.T) {
+	runHolding(t, func(s *holdSite) {
+		start := func(name string) *rig.Container {
+			return s.here.MustAttach(s.shop, engine.Endpoint{Name: name, Service: "web", MyAliases: []string{"members"}})
+		}
+		exit := func(c *rig.Container) {
+			must(s.Cluster, s.here.EditContainer(s.T.Context(), c.Sandbox, func(sb *engine.Sandbox, _ []*engine.Endpoint) { sb.Runtime.Exited = true }))
+		}
+		one, two := start("web1"), start("web2")
+		single := s.here.MustAttach(s.shop, engine.Endpoint{Name: "db1", Service: "db", DNSRR: true})
+		vip := s.reserve(s.here, cnm.Reservation{Owner: "blog"}).Addresses[0]
+
+		exit(one)
+		exit(single)
+		for _, asker := range []*rig.Container{s.watcher, two} {
+			s.wantAnswer("after an exit", asker, "web1")
+			s.wantAnswer("after an exit", asker, "db")
+			s.wantAnswer("after an exit", asker, "members", addressOf(two))
+			if got := asker.Backends(vip); !slices.Equal(got, []netip.Addr{addressOf(two)}) {
+				s.T.Errorf("after an exit, the VIP leads %s to %v", asker, got)
+			}
+		}
+
+		exit(two)
+		s.wantAnswer("after the last exit", s.watcher, "web", vip)
+		if !s.watcher.IsRefused(vip) {
+			s.T.Error("after the last exit, the VIP does not refuse connections")
+		}
 	})
 }

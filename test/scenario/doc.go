@@ -39,6 +39,8 @@
 //
 //   - One stops and recreates Docker and podman backends. The other backends must answer from the moment of the stop, and
 //     the recreated containers must keep their addresses.
+//   - One ends backends while dockerd hangs, after containerd's shims, dockerd or conmon were killed, and while the daemon is
+//     down. They must lose their connections and names.
 //   - One publishes a Docker backend that listens only at its own address, beside a container with the same alias. It adds a
 //     policy, a crash and a loss of quorum.
 //   - Two move floating addresses, one on a LAN and one through a router's API. They run behind ufw and a policy, across

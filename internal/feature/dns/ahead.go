@@ -41,7 +41,7 @@ func redirectMode(v *cnm.View, sandboxID string) netstate.RedirectMode {
 func dockerNames(v *cnm.View, networkID string) *resolver.Names {
 	var all []resolver.Record
 	for _, ep := range v.EndpointsOf(networkID) {
-		if ep.SandboxID == "" {
+		if sb := v.Sandbox(ep.SandboxID); sb == nil || sb.Runtime.Exited {
 			continue
 		}
 		for i, name := range strings.Fields(ep.Labels[cnm.LabelLocalNames]) {

@@ -180,10 +180,10 @@ func listLocalFirst(ids map[string]bool, is ranking) []string {
 	return append(local, others...)
 }
 
-// addDependents adds the IDs of those whose records depend on a container or service: a service takes its names away from
-// containers, and SRV records list backends.
+// addDependents adds the IDs of those whose records depend on a container or service: a service takes its names and links away
+// from containers, and SRV records list backends.
 func addDependents(ids map[string]bool, d cnm.Directory, on *cnm.Named, network string) {
-	for _, name := range on.AllNames() {
+	for _, name := range append(on.AllNames(), cnm.LinksOfService(on)...) {
 		if !on.Service {
 			for service := range d.ServicesCalled(name) {
 				if len(service.ServicePorts) > 0 {
@@ -216,7 +216,9 @@ func (h horizon) zone(ids []string) (out resolver.Zone) {
 	for _, id := range ids {
 		if one := h.Get(id); one != nil {
 			links := cnm.LinksOf(h.Directory, one)
-			names := slices.DeleteFunc(h.names(one), func(name string) bool { return links[name] != nil })
+			names := slices.DeleteFunc(h.names(one), func(name string) bool {
+				return links[name] != nil || (name != one.Names[0] && cnm.IsFormerLink(h.Directory, one, name))
+			})
 
 			out.Records = append(out.Records, namesFor(h.network, names, one.Addresses)...)
 			out.Records = append(out.Records, h.links(one, links)...)
@@ -237,6 +239,9 @@ func (h horizon) names(one *cnm.Named) (out []string) {
 		}
 		return slices.Clone(one.Names)
 	}
+	if len(cnm.NamesWithheldFor(one, cnm.BackendExited)) > 0 {
+		return nil
+	}
 	for i, name := range one.AllNames() {
 		if own := i == 0 && !h.IsService(name); !own && !h.answers(one, name) {
 			if h.standsIn(one, name) {
@@ -254,10 +259,10 @@ func (h horizon) names(one *cnm.Named) (out []string) {
 	return slices.Compact(out)
 }
 
-// blanks returns records without addresses for the names of a container on superseded data. If the names were unknown while
-// the live container restarts, queries would be forwarded to Docker's server, which still knows the superseded one.
+// blanks returns records without addresses for the names of a container that has exited, or runs on superseded data. If the
+// names were unknown, queries would be forwarded to Docker's server, which still knows that container.
 func (h horizon) blanks(one *cnm.Named) (out []resolver.Record) {
-	for _, name := range cnm.SupersededNames(one) {
+	for _, name := range append(cnm.SupersededNames(one), cnm.NamesWithheldFor(one, cnm.BackendExited)...) {
 		out = append(out, resolver.Record{Name: name}, resolver.Record{Name: name + "." + h.network})
 	}
 	return out
@@ -266,7 +271,7 @@ func (h horizon) blanks(one *cnm.Named) (out []resolver.Record) {
 // standsIn reports whether a name resolves to a backend that is not ready. That is so if the backend asks for DNS round robin, and
 // no backend is ready. Otherwise nginx, which exits if a name does not resolve, could not start before the backends are healthy.
 func (h horizon) standsIn(one *cnm.Named, name string) bool {
-	return name == one.DNSRRFor && h.best(name) == cnm.Unranked && !h.hasVIP(name)
+	return name == one.DNSRRFor && one.Withheld[name] != cnm.BackendExited && h.best(name) == cnm.Unranked && !h.hasVIP(name)
 }
 
 // hasVIP reports whether a name, in any spelling, resolves to the VIP of a service. A container's address must not be added to it.

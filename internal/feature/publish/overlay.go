@@ -17,6 +17,12 @@ func onOverlay(v *cnm.View, ep *cnm.Endpoint) bool {
 	return n != nil && n.Driver == "overlay"
 }
 
+// hasExited reports whether a sandbox's container has exited. It then publishes none of the ports that it has requested.
+func hasExited(v *cnm.View, sandboxID string) bool {
+	sb := v.Sandbox(sandboxID)
+	return sb != nil && sb.Runtime.Exited
+}
+
 // overlayPorts returns the port bindings that a sandbox's overlay endpoints request, without duplicates.
 func overlayPorts(v *cnm.View, sandboxID string) (out []cnm.PortBinding) {
 	for _, ep := range v.Members(sandboxID) {
@@ -31,21 +37,24 @@ func overlayPorts(v *cnm.View, sandboxID string) (out []cnm.PortBinding) {
 // sandbox's own ports, and its overlay endpoints' ports.
 func sandboxPorts(v *cnm.View, sandboxID string) []cnm.PortBinding {
 	sb := v.Sandbox(sandboxID)
-	if sb == nil {
+	if sb == nil || sb.Runtime.Exited {
 		return nil
 	}
 	return slices.Concat(sb.PortBindings, without(overlayPorts(v, sandboxID), sb.PortBindings))
 }
 
 // portsChanged reports whether an endpoint that stays in its sandbox must publish different ports after a change.
-// Either the endpoint's own request has changed, or an overlay endpoint that requests the same ports has joined or left
-// the sandbox. Such duplicates are published only once. They occur because CNI runtimes request the same ports for each
-// network.
+// Either the endpoint's own request has changed, its container has exited or runs again, or an overlay endpoint that
+// requests the same ports has joined or left the sandbox. Such duplicates are published only once. They occur because CNI
+// runtimes request the same ports for each network.
 func portsChanged(v, after *cnm.View, was, is *cnm.Endpoint) bool {
 	if !slices.Equal(was.PortBindings, is.PortBindings) {
 		return true
 	}
-	return len(is.PortBindings) > 0 &&
+	if len(is.PortBindings) == 0 {
+		return false
+	}
+	return hasExited(v, is.SandboxID) != hasExited(after, is.SandboxID) ||
 		!slices.Equal(without(is.PortBindings, overlayPorts(v, is.SandboxID)), without(is.PortBindings, overlayPorts(after, is.SandboxID)))
 }
 

@@ -1,6 +1,6 @@
 // Package publish is the feature that publishes container ports on the host. An endpoint's ports are published while it
-// is in a sandbox. The ports of a sandbox and of its overlay endpoints are published through the endpoint that provides
-// its default route.
+// is in a sandbox whose container has not exited. The ports of a sandbox and of its overlay endpoints are published through
+// the endpoint that provides its default route.
 package publish
 
 import (
@@ -116,6 +116,9 @@ func (f *Feature) reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		// Omit the ports that the sandbox itself publishes. Docker requests a container's ports twice: for the sandbox,
 		// and for its first endpoint.
 		asked := without(ep.PortBindings, shared)
+		if sb.Runtime.Exited {
+			asked = nil
+		}
 		if (stays && !portsChanged(v, after, before, ep)) || (!stays && len(asked) == 0) {
 			continue
 		}

@@ -89,6 +89,9 @@ func (b *backend) tryAdd(ctx context.Context, refused error) (made httpapi.Endpo
 		return made, false, err
 	}
 	made, err = b.attach(ctx, id, nil, sb)
+	if errors.Is(err, cnm.Exists) && b.forgetDead(ctx) == nil { // a container that ended without a DEL may have had the port or address
+		made, err = b.attach(ctx, id, nil, sb)
+	}
 	return made, errors.Is(err, cnm.NotFound) || (sb == nil && errors.Is(err, cnm.Exists)), err
 }
 
