@@ -97,7 +97,10 @@ func TestBuildMustReachItsHost(t *testing.T) {
 	installProgram(t, "docker", "echo built")
 	system, h := newRemoteHost(t, true)
 
-	for path, isBuild := range map[string]bool{"/grpc": true, "/v1.51/build": true, "/v1.51/images/load": true, "/_ping": false} {
+	for path, isBuild := range map[string]bool{
+		"/grpc": true, "/v1.51/build": true, "/v1.51/images/load": true, "/moby.buildkit.v1.Control/Solve": true,
+		"/_ping": false, "/grpc.health.v1.Health/Check": false,
+	} {
 		err := system.Docker(t.Context(), h, DockerCall{Builds: true, Stdout: gateWriter{h, path}})
 		if (err == nil) != isBuild {
 			t.Errorf("a build that requests %s ends with %v", path, err)

@@ -50,7 +50,7 @@ func (s System) Serve(h *Host) (string, error) {
 }
 
 // newDockerProxy returns a reverse proxy that passes Docker API requests to a transport, including the two-way streams
-// of attach and exec. Its error messages begin with name.
+// of attach and exec. Like Docker, it serves HTTP/1 and unencrypted HTTP/2. Its error messages begin with name.
 func newDockerProxy(name string, transport http.RoundTripper) *http.Server {
 	quiet := log.New(io.Discard, "", 0)
 	proxy := &httputil.ReverseProxy{
@@ -65,6 +65,11 @@ func newDockerProxy(name string, transport http.RoundTripper) *http.Server {
 				Path:     in.Path,
 				RawPath:  in.RawPath,
 				RawQuery: in.RawQuery,
+			}
+
+			// ReverseProxy hides the body's Close. A stream that Docker has ended would then wait for the client's next message.
+			if r.In.ProtoMajor == 2 && r.Out.Body != nil {
+				r.Out.Body = r.In.Body
 			}
 		},
 		ModifyResponse: func(reply *http.Response) error {
@@ -83,7 +88,11 @@ func newDockerProxy(name string, transport http.RoundTripper) *http.Server {
 		proxy.ServeHTTP(w, r)
 	}
 
-	return &http.Server{ErrorLog: quiet, Handler: http.HandlerFunc(handler)}
+	server := &http.Server{ErrorLog: quiet, Handler: http.HandlerFunc(handler), Protocols: new(http.Protocols)}
+	server.Protocols.SetHTTP1(true)
+	server.Protocols.SetUnencryptedHTTP2(true)
+
+	return server
 }
 
 type halfCloser interface {

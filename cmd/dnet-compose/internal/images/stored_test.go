@@ -36,6 +36,8 @@ type storedImage struct {
 	root  string
 	// refusesGRPC makes it answer the upgrade with an error.
 	refusesGRPC bool
+	// needsNoUpgrade makes it serve HTTP/2 on its socket, and no upgrade.
+	needsNoUpgrade bool
 
 	saves, requests int
 	blobBytes       atomic.Int64
@@ -165,7 +167,7 @@ func (s *storedImage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set(http.TrailerPrefix+"Grpc-Status", "0")
 }
 
-// upgradingListener answers the request for an upgrade on each connection.
+// upgradingListener answers the request for an upgrade on each connection. Like Docker 28, it refuses any other start.
 type upgradingListener struct {
 	net.Listener
 	status string
@@ -173,14 +175,23 @@ type upgradingListener struct {
 
 func (l upgradingListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
-	for request := ""; err == nil && !strings.HasSuffix(request, "\r\n\r\n"); {
+
+	var request string
+	for err == nil && !strings.HasSuffix(request, "\r\n\r\n") {
 		var next [1]byte
 		_, err = conn.Read(next[:])
 		request += string(next[:])
 	}
-	if err == nil {
-		_, err = io.WriteString(conn, "HTTP/1.1 "+l.status+"\r\n\r\n")
+	if err != nil {
+		return nil, err
 	}
+
+	if !strings.HasPrefix(request, "POST /grpc ") {
+		_, _ = io.WriteString(conn, "HTTP/1.1 400 Bad Request\r\n\r\n") // the client fails either way
+		_ = conn.Close()
+		return l.Accept()
+	}
+	_, err = io.WriteString(conn, "HTTP/1.1 "+l.status+"\r\n\r\n")
 
 	return conn, err
 }
@@ -196,8 +207,11 @@ func (s *storedImage) export(selection Selection) (map[string][]byte, error) {
 	}
 	server := &http.Server{Handler: s, Protocols: new(http.Protocols)}
 	server.Protocols.SetUnencryptedHTTP2(true)
-	go server.Serve(upgradingListener{listener, status}) //nolint:errcheck // it ends with Close
-	defer server.Close()                                 //nolint:errcheck // it is a test's
+	if !s.needsNoUpgrade {
+		listener = upgradingListener{listener, status}
+	}
+	go server.Serve(listener) //nolint:errcheck // it ends with Close
+	defer server.Close()      //nolint:errcheck // it is a test's
 
 	dial := func(context.Context) (net.Conn, error) { return net.Dial("tcp", listener.Addr().String()) }
 	var compressed bytes.Buffer
@@ -227,6 +241,12 @@ func (s *storedImage) withoutBase() Selection {
 
 func forEachStore(t *testing.T, test func(t *testing.T, put func(*storedImage))) {
 	t.Run("containerd", func(t *testing.T) { test(t, (*storedImage).putInContainerd) })
+	t.Run("containerd without /grpc", func(t *testing.T) {
+		test(t, func(s *storedImage) {
+			s.putInContainerd()
+			s.needsNoUpgrade = true
+		})
+	})
 	t.Run("classic", func(t *testing.T) { test(t, (*storedImage).putInClassicStore) })
 }
 

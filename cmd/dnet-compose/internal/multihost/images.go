@@ -16,8 +16,9 @@ func (d *Docker) routeImageRequest(r *http.Request, route string) (_ *http.Respo
 		return reply, true, err
 	}
 
-	// BuildKit's clients use /session and /grpc.
-	isAboutImages := slices.Contains([]string{"images", "build", "session", "grpc", "auth", "distribution"}, kind)
+	// BuildKit's clients use /session and /grpc, or call gRPC methods directly.
+	isGRPC := r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc")
+	isAboutImages := isGRPC || slices.Contains([]string{"images", "build", "session", "grpc", "auth", "distribution"}, kind)
 	prunes := r.Method == http.MethodPost && rest == "prune"
 	if !isAboutImages || prunes || d.local == nil {
 		return nil, false, nil

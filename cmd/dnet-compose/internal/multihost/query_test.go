@@ -95,6 +95,19 @@ func TestImagesAreThoseOfTheLocalDocker(t *testing.T) {
 	expect(t, d, "GET /images/sql/json", `"From":"local"`)
 	expect(t, d, "POST /images/prune", "403")
 	expect(t, d, "POST /v1.48/build/prune", "403")
+
+	call := httptest.NewRequest(http.MethodPost, "/moby.buildkit.v1.Control/Solve", http.NoBody)
+	call.ProtoMajor = 2
+	call.Header.Set("Content-Type", "application/grpc")
+	reply, err := d.RoundTrip(call)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reply.Body.Close() //nolint:errcheck // read only
+
+	if text, _ := io.ReadAll(reply.Body); !strings.HasPrefix(string(text), "local got") {
+		t.Errorf("a gRPC call gets %q", text)
+	}
 }
 
 func TestRefusalOfRunNamesTheHost(t *testing.T) {
