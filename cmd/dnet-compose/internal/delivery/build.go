@@ -56,8 +56,8 @@ func (p *Provider) runPullOrBuild(
 	}
 
 	err := p.moveTags(ctx, h, p.project.Images(services), byPullOrBuild, func() error {
-		if verb == "build" && p.options.Verb != "build" {
-			return p.compose.ForOwnPlatform().Run(ctx, h, verb, flags, services)
+		if verb == "build" {
+			return p.runBuild(ctx, h, flags, services)
 		}
 		return p.compose.Run(ctx, h, verb, flags, services)
 	})

@@ -31,6 +31,8 @@ type fakeImages struct {
 	needsAllLayers bool
 	// recordErr, if set, is the result of every attempt to read or write a record.
 	recordErr error
+	// attestedContent, if set, is the result of each build, which then behaves as in containerd's store.
+	attestedContent string
 }
 
 // newImage returns an image with two layers: one that all images share, and the content. An image whose content
@@ -130,7 +132,11 @@ func (c *fakeCompose) pull(ctx context.Context, name string) error {
 
 func (c *fakeCompose) build(ctx context.Context, name string) error {
 	return c.site.step(ctx, true, func() error {
-		c.host.buildImage(name, fmt.Sprint("built", c.site.next()))
+		if content := c.host.images.attestedContent; content != "" {
+			c.site.buildAttested(c.host, name, content)
+		} else {
+			c.host.buildImage(name, fmt.Sprint("built", c.site.next()))
+		}
 		c.site.note("%s builds %s", c.host.name, name)
 
 		return nil
