@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/cmd/internal/sshlogin"
+	dnetversion "github.com/docker/libnetwork/cmd/internal/version"
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/release"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
@@ -189,17 +189,18 @@ func describeRestart(f facts) string {
 	return "start the daemon"
 }
 
-// refuseSkippedRelease refuses an upgrade that would put a release after cluster.Previous beside one before it. That concerns the
+// refuseSkippedRelease refuses an upgrade that would put a release after dnetversion.Previous beside one before it. That concerns the
 // named hosts, and the other hosts of their clusters.
 func (p *planner) refuseSkippedRelease(hosts []*host) {
-	if release.Compare(release.Number(p.version), cluster.Previous) <= 0 {
+	if release.Compare(release.Number(p.version), dnetversion.Previous) <= 0 {
 		return
 	}
 
 	refuse := func(name, installed string) {
-		if release.IsKnownBefore(installed, cluster.Previous) {
-			p.refusals = append(p.refusals, fmt.Errorf("%s: it has dnet %s, which cannot share a cluster with %s; %s",
-				name, installed, release.Number(p.version), cluster.UpgradeAdvice))
+		if release.IsKnownBefore(installed, dnetversion.Previous) {
+			p.refusals = append(p.refusals, fmt.Errorf("%s: it has dnet %s, which cannot share a cluster with %s; upgrade it to %s first, "+
+				"with that release's package, or upgrade all hosts together as docs/operations/upgrade.md describes",
+				name, installed, release.Number(p.version), dnetversion.Previous))
 		}
 	}
 
