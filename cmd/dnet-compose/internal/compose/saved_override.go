@@ -17,8 +17,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// SavedOverride is the local host's override, saved where a plain "docker compose" loads it. Without the file,
-// "docker compose up" would start all of the project's services on this host.
+// savedOverride is the override of the host with the checkout, saved where a plain "docker compose" loads it. Without the
+// file, "docker compose up" would start all of the project's services on this host.
 type savedOverride struct {
 	*Runner
 	// The file has one of two paths, beside the project's first Compose file. Compose loads foundPath automatically,
@@ -28,7 +28,7 @@ type savedOverride struct {
 
 // SavedOverride returns the saved override of the runner's project, which need not exist.
 func (r *Runner) SavedOverride() savedOverride {
-	directory := filepath.Dir(r.files.Files[0])
+	directory := filepath.Dir(r.written.Files[0])
 
 	return savedOverride{
 		Runner:     r,
@@ -41,7 +41,7 @@ func (o savedOverride) firstLine() string {
 	return composefile.Mark + " Project: " + o.project.Name + "\n"
 }
 
-// Write saves the override for the local host, whose name in compose.hosts is hostName ("" if it is not listed).
+// Write saves the override for the host whose name in compose.hosts is hostName ("" if it is not listed).
 // selectors are the flags with which the user has selected the project. If the file does not protect the project from a
 // plain "docker compose", it tells the user how to change that. A failure is only a warning.
 func (o savedOverride) Write(hostName string, selectors []string) {
@@ -55,7 +55,7 @@ func (o savedOverride) Write(hostName string, selectors []string) {
 	}
 
 	// PlainName is the project that a plain "docker compose" selects here. It must not load another project's override.
-	if o.project.Name != o.files.PlainName {
+	if o.project.Name != o.written.PlainName {
 		o.adviseSetup(fmt.Sprintf("note: project %s is not the default of its directory, "+
 			"so nothing keeps a plain docker compose from starting a second copy of it", o.project.Name), "")
 		if err := o.Remove(); err != nil {
@@ -70,15 +70,15 @@ func (o savedOverride) Write(hostName string, selectors []string) {
 		return
 	}
 
-	composeLoadsIt := o.files.FindsOverride || slices.Contains(o.files.Listed, o.listedPath)
+	composeLoadsIt := o.written.FindsOverride || slices.Contains(o.written.Listed, o.listedPath)
 	namesFiles := slices.ContainsFunc(selectors, func(flag string) bool { return strings.HasPrefix(flag, "--file=") })
 	switch {
 	case !composeLoadsIt:
 		var names []string
-		for _, path := range slices.Concat(o.files.Files, []string{o.listedPath}) {
-			names = append(names, strings.TrimPrefix(path, o.files.WorkingDir+string(filepath.Separator)))
+		for _, path := range slices.Concat(o.written.Files, []string{o.listedPath}) {
+			names = append(names, strings.TrimPrefix(path, o.written.WorkingDir+string(filepath.Separator)))
 		}
-		o.adviseSetup(secondCopy, "COMPOSE_FILE="+shellcmd.Word(strings.Join(names, o.files.Separator)))
+		o.adviseSetup(secondCopy, "COMPOSE_FILE="+shellcmd.Word(strings.Join(names, o.written.Separator)))
 	case namesFiles:
 		o.adviseSetup("note: a plain docker compose up with --file would start a second copy", "")
 	}
@@ -108,12 +108,12 @@ func (o savedOverride) writeFiles(hostName string) error {
 	}
 	text := append([]byte(o.firstLine()+purpose), body...)
 
-	if o.files.FindsOverride || o.isOurs(o.foundPath) {
+	if o.written.FindsOverride || o.isOurs(o.foundPath) {
 		if err := writeGenerated(o.foundPath, text); err != nil {
 			return err
 		}
 	}
-	if o.files.FindsOverride {
+	if o.written.FindsOverride {
 		return nil
 	}
 
@@ -148,7 +148,7 @@ func (o savedOverride) Remove() (err error) {
 		}
 
 		err = errors.Join(err, os.Remove(path))
-		if slices.Contains(o.files.Listed, path) {
+		if slices.Contains(o.written.Listed, path) {
 			o.Notef("note: before you use a plain docker compose, take %s out of COMPOSE_FILE\n", composefile.ListedName)
 		}
 	}

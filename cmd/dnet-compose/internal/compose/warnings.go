@@ -27,11 +27,11 @@ func (w withoutSecretWarnings) Write(text []byte) (int, error) {
 	return len(text), err
 }
 
-// FilterWarnings returns the standard error for a run of Compose that creates containers. In a checkout, Compose looks
-// for the hosts' secret files on the local machine. The plan has checked that the hosts have them.
+// FilterWarnings returns the standard error for a run of Compose that creates containers. Compose looks for the hosts'
+// secret files on this machine. The plan has checked that the hosts have them.
 func (r *Runner) FilterWarnings(stderr io.Writer) io.Writer {
 	for _, secret := range r.files.Secrets {
-		if r.project.Checkout != nil && secret.File != "" {
+		if _, err := os.Stat(secret.File); err != nil && secret.File != "" {
 			return withoutSecretWarnings{stderr}
 		}
 	}

@@ -70,9 +70,9 @@ func (p *Planner) NoteDataAfterDown(removesVolumes bool, removes func(h *survey.
 	return p.Take()
 }
 
-// noteDistantCopy notes a live copy, unless the local host has a live copy of the same data.
+// noteDistantCopy notes a live copy, unless the host with the checkout has a live copy of the same data.
 func (p *Planner) noteDistantCopy(entry versions.Copy, live []versions.Copy) {
-	local := p.LocalHost()
+	local := p.FindCheckoutHost()
 	if local == nil {
 		p.Note("note: the data of service %q stays on %s: %s", entry.Service, entry.Host, describeCopy(entry))
 		return

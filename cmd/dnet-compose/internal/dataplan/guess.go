@@ -86,9 +86,9 @@ func (p *Planner) isProjectsOwnPath(h *survey.Facts, service, path string) bool 
 		return false
 	}
 
-	// A local path counts as the project's unless the user wants it moved. That is safe if the service's new hosts have
+	// A path of the checkout's host counts as the project's unless the user wants it moved. That is safe if the service's new hosts have
 	// reported their paths, because CheckPaths then refuses a host that lacks it.
-	if h.IsLocal {
+	if h.HasCheckout {
 		canCheckNewHosts := !slices.ContainsFunc(p.reachableHostsOf(service), func(placed *survey.Facts) bool {
 			return placed.Paths == nil
 		})

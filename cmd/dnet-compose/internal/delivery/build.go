@@ -12,15 +12,8 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/record"
 )
 
-// pullAdvice returns what to do after a failed pull.
-func pullAdvice(f *fleet.Fleet) string {
-	const advice = "no container was changed; if no registry has the image, build or load it on this "
-	if f.FromCheckout {
-		return advice + "machine, and add --local-images"
-	}
-
-	return advice + "host"
-}
+// pullAdvice says what to do after a failed pull.
+const pullAdvice = "no container was changed; if no registry has the image, build or load it on this machine, and add --local-images"
 
 // PullServices runs "docker compose pull" on a host with the user's flags, and returns the services whose images it has pulled.
 func (p *Provider) PullServices(ctx context.Context, h *fleet.Host, services []string) (pulled []string, _ error) {
@@ -87,7 +80,7 @@ func (p *Provider) PullImages(ctx context.Context, h *fleet.Host, a plan.Pull) e
 	}
 
 	if _, err := p.runPullOrBuild(ctx, h, "pull", flags, a.Services); err != nil && !a.Optional {
-		return fmt.Errorf("%w\n%s", err, pullAdvice(p.fleet))
+		return fmt.Errorf("%w\n%s", err, pullAdvice)
 	}
 
 	return nil
@@ -99,7 +92,7 @@ func (p *Provider) PullMounted(ctx context.Context, h *fleet.Host, a plan.PullMo
 		return p.runDockerPull(ctx, h, a.Image, a.Architecture, p.ShowsProgress())
 	})
 	if err != nil {
-		return fmt.Errorf("%s: pull %s: %w\n%s", h.Name, a.Image, err, pullAdvice(p.fleet))
+		return fmt.Errorf("%s: pull %s: %w\n%s", h.Name, a.Image, err, pullAdvice)
 	}
 
 	return nil

@@ -18,12 +18,7 @@ import (
 // RetireImages records the deployed images, and removes the superseded ones. The deployment has succeeded by now, so a
 // failure is only a warning, and the next deployment tries again.
 func (p *Provider) RetireImages(ctx context.Context, a plan.RetireImages) {
-	hosts := p.fleet.ListWithUnlistedLocal()
-	if p.fleet.FromCheckout { // a developer's own images stay
-		hosts = p.fleet.Hosts
-	}
-
-	errs := fleet.ForEachHost(hosts, func(_ int, h *fleet.Host) error {
+	errs := fleet.ForEachHost(p.fleet.ListAll(), func(_ int, h *fleet.Host) error {
 		if err := p.recordDeployedImages(ctx, h, a.Services); err != nil {
 			return err
 		}

@@ -30,12 +30,8 @@ func (j *job) printStatus(ctx context.Context, found survey.Survey, services []s
 	if j.project.HasFiles() {
 		reads.Go(func() { j.compose.ReadHashes(ctx, j.fleet.Hosts, services) })
 		reads.Go(func() { complaints = j.compose.ListComplaints(ctx, services) })
-		reads.Go(func() {
-			local := j.fleet.NewAgentOnlyHost()
-			_ = local.ReadSystemFacts(ctx, j.project.Paths())
-			found.LocalPaths = local.Paths
-		})
-	} else if j.fleet.Self.ControllerID != "" { // only a survey of images has listed the cluster's hosts
+		reads.Go(func() { found.LocalPaths, _ = j.fleet.ReadCheckoutPaths(ctx, j.project.Paths()) })
+	} else if j.fleet.DaemonID != "" { // only a survey of images has listed the cluster's hosts
 		reads.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, fleet.OptionalTimeout)
 			defer cancel()

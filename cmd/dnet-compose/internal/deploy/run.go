@@ -37,7 +37,7 @@ func (j *job) run(ctx context.Context) error {
 	if request.RunMounts, err = j.parseRunMounts(); err != nil {
 		return err
 	}
-	if j.fleet.FromCheckout || !j.isPlacedOnLocalHostName(service) { // the container may run on another host, which needs copies
+	if !j.fleet.IsInDirectory || !j.isPlacedOnLocalHostName(service) { // the container may run on another host, which needs copies
 		j.project = j.project.WithRunMounts(service, request.RunMounts)
 	}
 
@@ -76,11 +76,14 @@ func (j *job) run(ctx context.Context) error {
 	return j.attach(ctx, planned.Overrides.ForOneOff(), h, append(flags, "--no-deps"))
 }
 
-// parseRunMounts returns the bind mounts of --volume, with absolute paths, for the plan to check or copy. With --on it
-// only validates the flags and returns no mounts, because the paths then refer to the chosen host.
+// parseRunMounts returns the bind mounts of --volume, for the plan to check or copy. It first gives the flags the paths of the
+// hosts. With --on it returns no mounts, because the paths then refer to the chosen host.
 func (j *job) parseRunMounts() ([]types.ServiceVolumeConfig, error) {
 	var mounts []types.ServiceVolumeConfig
-	for _, value := range j.options.ComposeFlags["volume"] {
+	for i, value := range j.options.ComposeFlags["volume"] {
+		value = moveVolumeFlag(value, j.project.Checkout.Directory, j.project.Directory())
+		j.options.ComposeFlags["volume"][i] = value
+
 		mount, err := format.ParseVolume(value)
 		if err != nil {
 			return nil, project.Invalidf("--volume %q: %v", value, err)

@@ -22,6 +22,10 @@ import (
 type source struct {
 	*composefile.Project
 	placed *project.Project
+	// written is the project before relocate has added a file to it, or nil.
+	written *composefile.Project
+	// isOutside is true on a machine that is none of the project's hosts, and does not deploy in place.
+	isOutside bool
 	// selection has led to the files.
 	selection target.Selection
 	// namesFiles is true if the user has chosen the Compose files for this command.

@@ -10,7 +10,7 @@ func TestLargeImageIsAnnounced(t *testing.T) {
 		s.place("services: {web: {image: own}}", replicas)
 		s.Image("host1", "own", "1")
 		s.host("host1").findImage("own").Size = 300e6
-		s.succeeds("up", "image own: up to 300MB from host1 pass through this machine")
+		s.succeeds("up", "image own: sending up to 300MB from host1 over this machine's connection")
 
 		s.Image("host1", "own", "2")
 		if output := s.succeeds("up", "get image own"); strings.Contains(output, "up to") {
@@ -19,7 +19,7 @@ func TestLargeImageIsAnnounced(t *testing.T) {
 
 		s.laptop.buildImage("own", "3")
 		s.laptop.findImage("own").Size = 20e6
-		s.succeeds("up --local-images", "image own: uploading up to 20MB")
+		s.succeeds("up --local-images", "image own: sending up to 20MB from this machine")
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 )
 
-// This file has the checks and the printed commands that are particular to a deployment from a Checkout.
+// This file has the checks and the printed commands that are for a checkout whose paths and users mean nothing on the hosts.
 
 // warnOfCheckoutPaths explains the mounts for which the hosts do not get what a container gets in the checkout.
 func (p *Planner) warnOfCheckoutPaths(service string) {
@@ -26,7 +26,7 @@ func (p *Planner) warnOfCheckoutPaths(service string) {
 		}
 	}
 
-	if slices.Contains(p.project.CopiedMounts([]string{service}), p.project.Directory()) {
+	if len(p.project.Checkout.Private) > 0 && slices.Contains(p.project.CopiedMounts([]string{service}), p.project.Directory()) {
 		p.Note("service %q mounts the whole project, without .git, Compose files, env files and secrets; "+
 			"if it reads one of these, mount that by its name", service)
 	}
@@ -87,7 +87,7 @@ func (p *Planner) createDirectoryCommand(h *survey.Facts) string {
 	return withSudo(loginOn(h), lists.CommandLine("mkdir", "-p", "-m", "700", p.project.Directory()))
 }
 
-// copyFromCheckoutCommand is copyCommand for a Checkout. The copies belong to the login, or to root.
+// copyFromCheckoutCommand is copyCommand for such a checkout. The copies belong to the login, or to root.
 func (p *Planner) copyFromCheckoutCommand(to *survey.Facts, paths []string) string {
 	var inside, outside []string
 	for _, path := range paths {

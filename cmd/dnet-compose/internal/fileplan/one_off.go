@@ -12,7 +12,7 @@ import (
 
 // CheckRunMounts refuses the mounts of "run --volume" through which a container would see other files than the user.
 func (p *Planner) CheckRunMounts(h *survey.Facts, service string) plan.Plan {
-	if h.IsLocal {
+	if h.HasCheckout {
 		return plan.Plan{}
 	}
 

@@ -31,11 +31,6 @@ func (p *Planner) CheckPaths(h *survey.Facts, services, moving []string) plan.Pl
 	var toCopy []string
 	for _, name := range services {
 		paths := p.project.MountedPaths(p.project.Services[name])
-		if h.Paths == nil && len(paths) > 0 {
-			p.Warn("%s is not reached over SSH, so its bind-mounted files are not checked", h.Name)
-			return p.Take()
-		}
-
 		for _, path := range lists.SortedKeys(paths) {
 			if project.BelowAny(path, moving) || !p.willLackPath(h, path, paths[path]) {
 				continue
@@ -77,12 +72,13 @@ func (p *Planner) willLackPath(h *survey.Facts, path string, use project.HostPat
 // refuseUncopied refuses the command because a host lacks some local paths. The message has the commands that copy
 // them.
 func (p *Planner) refuseUncopied(h *survey.Facts, toCopy []string) {
-	if p.project.Checkout != nil {
+	origin := p.FindCheckoutHost()
+	if origin == nil {
 		p.refuseUncopiedData(h, toCopy)
 		return
 	}
 
-	if writers := p.findLocalWriters(toCopy); len(writers) > 0 {
+	if writers := p.findWriters(origin, toCopy); len(writers) > 0 {
 		stop := p.Command(append([]string{"stop"}, writers...)...)
 		p.Refuse("%s lacks files that its services mount, and that a running container may write to; "+
 			"a copy would miss later writes, so use this order:\n%s",
@@ -92,16 +88,12 @@ func (p *Planner) refuseUncopied(h *survey.Facts, toCopy []string) {
 	p.Refuse("%s lacks files that its services mount; copy them: %s", h.Name, p.copyCommand(h, toCopy))
 }
 
-// findLocalWriters returns the services whose running containers on this host may write to any of some paths.
-func (p *Planner) findLocalWriters(paths []string) (services []string) {
-	if p.LocalHost() == nil {
-		return nil
-	}
-
+// findWriters returns the services whose running containers on a host may write to any of some paths.
+func (p *Planner) findWriters(h *survey.Facts, paths []string) (services []string) {
 	canWrite := func(m survey.Mount) bool {
 		return m.RW && slices.ContainsFunc(paths, func(path string) bool { return project.PathsOverlap(path, m.Source) })
 	}
-	for _, container := range lists.Filter(p.LocalHost().Containers, survey.Container.Running) {
+	for _, container := range lists.Filter(h.Containers, survey.Container.Running) {
 		name := container.Service(p.project.Name)
 		if _, isInFile := p.project.Services[name]; isInFile && slices.ContainsFunc(container.Mounts, canWrite) {
 			lists.AddOnce(&services, name)
@@ -113,7 +105,7 @@ func (p *Planner) findLocalWriters(paths []string) (services []string) {
 
 // copyCommand returns a shell command that copies local paths to the same place on another host, with their owners.
 func (p *Planner) copyCommand(to *survey.Facts, paths []string) string {
-	if p.project.Checkout != nil {
+	if !p.project.Checkout.IsInPlace {
 		return p.copyFromCheckoutCommand(to, paths)
 	}
 
@@ -125,16 +117,8 @@ func (p *Planner) copyCommand(to *survey.Facts, paths []string) string {
 	}
 
 	source := withSudo(p.Files, lists.CommandLine(append(pack, paths...)...))
-	unpack := strings.Fields(withSudo(p.fileReportOf(to), "tar -xpPf -"))
+	unpack := strings.Fields(withSudo(loginOn(to), "tar -xpPf -"))
 	return source + " | " + lists.CommandLine(append(to.SSHCommand(), unpack...)...)
-}
-
-// fileReportOf returns the report on a host's files, or nil. A nil host is this one.
-func (p *Planner) fileReportOf(h *survey.Facts) *mounted.Report {
-	if h == nil || h.IsLocal {
-		return p.Files
-	}
-	return h.Files
 }
 
 // summarizePaths lists paths for a message.

@@ -51,11 +51,11 @@ func (f *Fleet) ListWithPublishedPorts() []*Host {
 	return virtualHosts
 }
 
-// ListLocalFirst returns the hosts that have answered, with the local host first.
+// ListLocalFirst returns the hosts that have answered, with this machine first.
 func (f *Fleet) ListLocalFirst() []*Host {
 	var hosts []*Host
 	for _, h := range f.Hosts {
-		if h.IsLocal {
+		if h.SSH == nil {
 			hosts = slices.Insert(hosts, 0, h)
 		} else {
 			hosts = append(hosts, h)

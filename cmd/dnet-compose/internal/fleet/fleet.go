@@ -28,28 +28,28 @@ const AllNetworks = ""
 // Fleet holds the command's connections to the hosts.
 type Fleet struct {
 	Config
-	// ownDaemon is the dnet daemon of this machine.
-	ownDaemon *client.Client
 	// Listed are the hosts in compose.hosts, and hostsFile is the name that this file has.
 	Listed      []project.Host
 	hostsFile   string
 	projectName string
 	withdrawer  *withdrawer
-
-	// FromCheckout is true if no host counts as the local one. Daemon is then that of the host at DaemonAddress.
-	FromCheckout  bool
-	DaemonAddress string
-
 	// relabeler lacks its transport, which differs for each host.
 	relabeler relabeler
 
-	// Self describes Daemon, if that answers.
-	Self httpapi.Info
+	// own is this machine, with only its agent and its daemon. isInPlace is project.Checkout.IsInPlace.
+	own       *Host
+	isInPlace bool
+
+	// DaemonID is the ID of the host of Daemon, if that answers. DaemonAddress is the value of --host for that daemon, or empty
+	// for this machine's.
+	DaemonID, DaemonAddress string
+
 	// Hosts are the hosts in compose.hosts that have answered. Unreachable has the errors of the others, by name.
 	Hosts       []*Host
 	Unreachable map[string]error
-	// UnlistedLocal is the local host, if it has Docker but is not listed.
-	UnlistedLocal *Host
+	// checkoutHosts has the host with the checkout, if that has Docker but is not listed. engines has the user's own Docker.
+	// Each has at most one element.
+	checkoutHosts, engines []*Host
 	// opened has all hosts that are to be closed.
 	opened []*Host
 
@@ -57,45 +57,45 @@ type Fleet struct {
 	locked []*Host
 }
 
-// Config says how a command reaches the hosts.
+// Config says how a command reaches the hosts and the project's files.
 type Config struct {
 	*console.Console
 	Programs Programs
-	// Local is the agent of this machine. Daemon gets the requests about the cluster: it is this machine's, until a fleet in a
-	// checkout has borrowed that of a host.
-	Local  agent.Host
+	// Local is the agent of this machine, which runs in this process. Files reads the checkout, by the paths of the hosts.
+	Local, Files agent.Host
+	// Daemon gets the requests about the cluster. It is this machine's, until the fleet has borrowed that of a host.
 	Daemon *client.Client
 	// RunsUsersExecs is true if the command runs the user's programs in containers, and not only Compose's hooks.
 	RunsUsersExecs bool
 
 	// ReadTracking is mounted.ReadTracking on this machine.
 	ReadTracking func(ctx context.Context, directory string, roots []string) mounted.Tracking
-
-	// These matter only in a checkout. MachineID identifies this machine, and WorkingDir is the project's directory as
-	// Compose sees it here.
-	MachineID  func() string
-	WorkingDir string
+	// MachineID identifies this machine, unless it deploys in place.
+	MachineID func() string
+	// WorkingDir is the project's directory as Compose sees it here. IsInDirectory is true if that is also where the path of the
+	// project's directory on the hosts leads on this machine.
+	WorkingDir    string
+	IsInDirectory bool
 }
 
 // New returns a fleet for the hosts of a project. It has no connections yet.
 func New(p *project.Project, config Config) *Fleet {
 	return &Fleet{
 		Config:      config,
-		ownDaemon:   config.Daemon,
 		Listed:      p.Hosts,
 		hostsFile:   p.FileName(),
 		projectName: p.Name,
-		withdrawer:  &withdrawer{Console: config.Console, daemon: config.Daemon},
-
-		FromCheckout: p.Checkout != nil,
-
+		withdrawer:  &withdrawer{Console: config.Console},
 		relabeler:   relabeler{checkout: config.WorkingDir, onHosts: p.Directory()},
+		own:         newOwnHost(config),
+		isInPlace:   p.Checkout.IsInPlace,
 		Unreachable: map[string]error{},
 	}
 }
 
+// newHost returns a host that has the agent and the daemon of this machine, and no Docker yet.
 func (f *Fleet) newHost(name string) *Host {
-	h := &Host{Facts: survey.Facts{Name: name}, Index: len(f.opened), projectName: f.projectName, localAgent: f.Local, dnetCommand: f.DnetCommand}
+	h := &Host{Facts: survey.Facts{Name: name}, Index: len(f.opened), Link: f.own.Link, projectName: f.projectName, dnetCommand: f.DnetCommand}
 	h.Gate = &gate{host: h, withdraw: f.withdrawer.withdraw}
 	h.Gate.hooks.enabled = !f.RunsUsersExecs
 	f.opened = append(f.opened, h)
@@ -103,14 +103,14 @@ func (f *Fleet) newHost(name string) *Host {
 	return h
 }
 
-// Connect logs in to the hosts in compose.hosts that it has not tried yet, and adds each to f.hosts or to
-// f.unreachable. It skips the hosts of --without and, if onlyHost is not empty, all hosts but that one. Unless
-// needsDaemons is set, a host's dnet daemon may be down. It fails only for a problem with f.Daemon, or a host that is too old.
+// Connect logs in to the hosts in compose.hosts that it has not tried yet, and adds each to f.Hosts or to f.Unreachable. It
+// skips the hosts of --without and, if onlyHost is not empty, all hosts but that one. Unless needsDaemons is set, a host's dnet
+// daemon may be down. It fails only for a problem with f.Daemon, a line without a login, or a host that is too old.
 func (f *Fleet) Connect(ctx context.Context, onlyHost string, without []string, needsDaemons bool) error {
 	ctx, cancel := WithRequestTimeout(ctx)
 	defer cancel()
 
-	if err := f.identifySelf(ctx, needsDaemons); err != nil {
+	if err := f.identifyOwnHost(ctx, needsDaemons); err != nil {
 		return err
 	}
 
@@ -137,36 +137,14 @@ func (f *Fleet) Connect(ctx context.Context, onlyHost string, without []string, 
 	if ctx.Err() != nil { // ssh may have been killed at a prompt, with the echo off
 		restoreTerminal()
 	}
-	if err := joinTooOld(errs); err != nil {
-		return err
-	}
-	if f.FromCheckout {
-		return f.borrowDaemon(ctx, needsDaemons)
+
+	// Many commands go on without a host that is down, but none with these errors.
+	refusals := lists.Filter(errs, func(err error) bool { return errors.Is(err, errTooOld) || errors.Is(err, errNoLogin) })
+	if len(refusals) > 0 {
+		return errors.Join(refusals...)
 	}
 
-	return nil
-}
-
-// identifySelf sets f.self from the local dnet daemon. If the daemon is down, or the user has selected a remote one,
-// that is an error with needsDaemon, and otherwise leaves f.self empty.
-func (f *Fleet) identifySelf(ctx context.Context, needsDaemon bool) (err error) {
-	if f.FromCheckout { // see borrowDaemon
-		return nil
-	}
-	if !f.Daemon.Local() {
-		if needsDaemon {
-			return project.Invalidf("the daemon must be this host's; run the command on a host of the cluster, without --host and DNET_HOST")
-		}
-		return nil
-	}
-
-	f.Self, err = readDaemonInfo(ctx, f.Daemon, needsDaemon)
-	if err != nil {
-		return fmt.Errorf("%w\nto deploy from a machine outside the cluster, add a line such as this to %s:\n%s",
-			err, f.hostsFile, project.DirectoryLine("NAME"))
-	}
-
-	return checkRelease("this host", f.Self.Version)
+	return f.borrowDaemon(ctx, needsDaemons)
 }
 
 // connectHost connects to one host, and reads the identity of its dnet daemon, which may be down unless needsDaemon is
@@ -175,24 +153,15 @@ func (f *Fleet) connectHost(ctx context.Context, h *Host, line project.Host, nee
 	if err := f.Programs.Connect(ctx, h, line); err != nil {
 		return err
 	}
+	h.Link.Docker = f.relabeler.wrap(h.Link.Docker)
 
-	if f.FromCheckout {
-		f.treatAsRemote(h)
-
-		relabeler := f.relabeler
-		relabeler.docker = h.Link.Docker
-		h.Link.Docker = relabeler
+	info, err := readDaemonInfo(ctx, h.Link.Daemon, needsDaemon)
+	if err != nil {
+		return fmt.Errorf("%w; check that dnet runs there, "+
+			"and that a login other than root is in the group of its setting socketgroup", err)
 	}
-
-	if h.Link.Daemon != nil {
-		info, err := readDaemonInfo(ctx, h.Link.Daemon, needsDaemon)
-		if err != nil {
-			return fmt.Errorf("%w; check that dnet runs there, "+
-				"and that a login other than root is in the group of its setting socketgroup", err)
-		}
-		h.setInfo(info)
-	}
-	f.UseLocalClientsIfLocal(h)
+	h.setInfo(info)
+	f.recognizeCheckout(h)
 
 	if err := checkIdentity(ctx, h, line); err != nil {
 		return err
@@ -238,23 +207,7 @@ func readDaemonInfo(ctx context.Context, daemon *client.Client, required bool) (
 	return info, nil
 }
 
-// UseLocalClientsIfLocal checks whether h is the local host. If so, it sets h.IsLocal, and makes h use the in-process
-// agent and the local daemon, however its Docker is reached.
-func (f *Fleet) UseLocalClientsIfLocal(h *Host) {
-	hasLocalDaemonID := h.ID != "" && h.ID == f.Self.ControllerID
-	if f.FromCheckout || (!h.IsLocal && !hasLocalDaemonID) {
-		return
-	}
-
-	h.IsLocal = true
-	h.Link.Agent = f.Local
-	h.Link.Daemon = f.Daemon
-	h.Link.surveyWithoutAgent = nil
-	h.setInfo(f.Self)
-	h.IsDaemonSilent = h.IsDaemonSilent && f.Daemon.Local() // see identifySelf
-}
-
-// DropUnreachable removes the hosts that have an error. errs is in the order of f.hosts.
+// DropUnreachable removes the hosts that have an error. errs is in the order of f.Hosts.
 func (f *Fleet) DropUnreachable(errs []error) {
 	for i, h := range f.Hosts {
 		if errs[i] != nil {
@@ -280,22 +233,11 @@ func (f *Fleet) UnreachableError() error {
 
 // FindHost returns a host by its name in a plan, or nil if it has not answered.
 func (f *Fleet) FindHost(name string) *Host {
-	return lists.Find(f.ListWithUnlistedLocal(), func(h *Host) bool { return h.Name == name })
+	return lists.Find(slices.Concat(f.ListAll(), f.engines), func(h *Host) bool { return h.Name == name })
 }
 
-// FindListedLocalHost returns the local host, or nil if compose.hosts does not list it.
-func (f *Fleet) FindListedLocalHost() *Host {
-	return lists.Find(f.Hosts, func(h *Host) bool { return h.IsLocal })
-}
-
-// ListWithUnlistedLocal returns the listed hosts that have answered, and the local host even if it is not listed.
-func (f *Fleet) ListWithUnlistedLocal() []*Host {
-	if f.UnlistedLocal == nil {
-		return f.Hosts
-	}
-
-	return append(slices.Clone(f.Hosts), f.UnlistedLocal)
-}
+// ListAll returns the listed hosts that have answered, and the host with the checkout even if it is not listed.
+func (f *Fleet) ListAll() []*Host { return slices.Concat(f.Hosts, f.checkoutHosts) }
 
 // DisableWithdrawal lets containers stop without being withdrawn from load balancing first.
 func (f *Fleet) DisableWithdrawal() { f.withdrawer.disabled = true }
@@ -303,7 +245,7 @@ func (f *Fleet) DisableWithdrawal() { f.withdrawer.disabled = true }
 // ForgetFacts clears the facts that depend on the selected services. A second survey, for other services, might not
 // overwrite them.
 func (f *Fleet) ForgetFacts() {
-	f.UnlistedLocal = nil
+	f.checkoutHosts, f.engines = nil, nil
 
 	for _, h := range f.Hosts {
 		h.Files = nil
@@ -343,13 +285,8 @@ const OptionalTimeout = 10 * time.Second
 // clusterWaitTime bounds the wait for the other hosts to learn of a change.
 const clusterWaitTime = 10 * time.Second
 
-// IsTrusted reports whether h is the local host, or a member of the cluster that does not have the restricted role of a
-// worker.
+// IsTrusted reports whether h is a member of the cluster that does not have the restricted role of a worker.
 func (f *Fleet) IsTrusted(ctx context.Context, h *Host) bool {
-	if h.IsLocal {
-		return true
-	}
-
 	ctx, cancel := context.WithTimeout(ctx, OptionalTimeout)
 	defer cancel()
 	members, _ := f.Daemon.Hosts(ctx) // without them, no host is trusted

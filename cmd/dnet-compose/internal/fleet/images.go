@@ -9,6 +9,9 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 )
 
+// LargeTransfer is the size, in bytes, from which a transfer is announced.
+const LargeTransfer = 10e6
+
 // imageExporter is the type of images.Docker.Export.
 type imageExporter func(ctx context.Context, id string, selection images.Selection, to io.Writer) error
 
@@ -21,17 +24,12 @@ func newImageExporter(exporter agent.Host, socket string) imageExporter {
 
 // ImageStore returns the client for the images of the host's Docker.
 func (h *Host) ImageStore() images.Docker {
-	export := h.Link.exportImage
-	if h.Socket != "" {
-		export = newImageExporter(h.localAgent, h.Socket)
-	}
-
 	return images.Docker{
 		Name:        h.Name,
-		Local:       h.IsLocal,
+		Local:       h.Socket != "",
 		Request:     h.Request,
-		MaxRequests: h.RequestLimit(),
-		Export:      export,
+		MaxRequests: MaxRequests,
+		Export:      h.Link.exportImage,
 	}
 }
 

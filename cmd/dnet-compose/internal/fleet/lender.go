@@ -8,29 +8,12 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/client"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 )
-
-// treatAsRemote gives a host that is this machine an agent of its own, so that it gets copies like any other host.
-func (f *Fleet) treatAsRemote(h *Host) {
-	if !h.IsLocal {
-		return
-	}
-
-	own := agent.NewLocal()
-	h.OnClose(own.Close)
-
-	h.IsLocal = false
-	h.Link.Agent = own
-	if f.ownDaemon.Local() {
-		h.Link.Daemon = f.ownDaemon
-	}
-}
 
 // memberList is what a host's daemon says about the cluster.
 type memberList struct {
@@ -62,10 +45,14 @@ func (l memberList) contradicts(claim memberList) bool {
 	return l.hasQuorum() && claim.find(l.host) != nil
 }
 
-// borrowDaemon makes the daemon of one of the hosts the fleet's. Unless isNeeded is set, the lack of a suitable host is
-// no error, and each request to f.daemon fails instead.
+// borrowDaemon chooses the fleet's daemon: that of the host which deploys in place, or else that of an administrator host. Unless
+// isNeeded is set, the lack of a suitable host is no error, and each request to f.Daemon fails instead.
 func (f *Fleet) borrowDaemon(ctx context.Context, isNeeded bool) error {
-	if f.Self.ControllerID != "" { // an earlier survey has chosen
+	if f.DaemonID != "" { // an earlier survey has chosen
+		return nil
+	}
+	if f.isInPlace && f.own.ID != "" {
+		f.Daemon, f.DaemonID = f.own.Link.Daemon, f.own.ID
 		return nil
 	}
 
@@ -79,14 +66,12 @@ func (f *Fleet) borrowDaemon(ctx context.Context, isNeeded bool) error {
 		f.Daemon, err = client.New("", client.WithTransport(func(http.RoundTripper) http.RoundTripper {
 			return failingTransport{errors.New("no administrator host answers")}
 		}))
-		f.withdrawer.daemon = f.Daemon
 
 		return err
 	}
 
 	f.Daemon = lender.Link.Daemon
-	f.withdrawer.daemon = f.Daemon
-	f.Self.ControllerID = lender.ID
+	f.DaemonID = lender.ID
 	for _, line := range f.Listed {
 		if line.Name == lender.Name {
 			f.DaemonAddress = line.DaemonAddress()
@@ -104,7 +89,7 @@ func (f *Fleet) readMemberLists(ctx context.Context) []memberList {
 	lists := make([]memberList, len(f.Hosts))
 	ForEachHost(f.Hosts, func(i int, h *Host) (err error) {
 		lists[i].host = h
-		if h.Link.Daemon != nil && h.ID != "" {
+		if h.ID != "" {
 			lists[i].members, err = h.Link.Daemon.Hosts(ctx)
 		}
 		return err
@@ -149,7 +134,7 @@ func (f *Fleet) chooseLender(lists []memberList) (*Host, error) {
 func (f *Fleet) explainNoLender(hasWorkers bool) error {
 	if hasWorkers || len(f.Hosts) == 0 {
 		return cnm.E("", cnm.Unavailable, fmt.Errorf("no administrator host of the cluster answers; "+
-			"%s must list one that is reached over SSH, even if it has no services", f.hostsFile))
+			"%s must list one, even if it has no services", f.hostsFile))
 	}
 
 	others := lists.Map(f.Listed[1:], project.Host.SSHDestination)

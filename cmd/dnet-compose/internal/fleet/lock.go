@@ -19,12 +19,15 @@ const lockInterval = 200 * time.Millisecond
 // noProject, in the place of a project's name, makes an agent release its lock.
 const noProject = ""
 
-// LockProject takes a project's lock on this host and on all others. If another command has it, LockProject fails or,
+// LockProject takes a project's lock on all hosts. If another command has it, LockProject fails or,
 // with WaitsForLock, waits. All commands lock the hosts in one order, so those that wait cannot block each other.
 func (f *Fleet) LockProject(ctx context.Context, name string, waitsForLock bool) error {
 	announce := sync.OnceFunc(func() { f.Notef("waiting for another command that is changing project %s\n", name) })
 
-	for _, h := range f.listHostsToLock() {
+	hosts := f.ListAgents()
+	slices.SortStableFunc(hosts, func(a, b *Host) int { return strings.Compare(a.ID, b.ID) })
+
+	for _, h := range hosts {
 		err := h.setLock(ctx, name)
 		for waitsForLock && errors.Is(err, cnm.Conflict) {
 			announce()
@@ -66,28 +69,4 @@ func (h *Host) setLock(ctx context.Context, name string) error {
 	defer cancel()
 
 	return h.Link.Agent.Lock(ctx, name)
-}
-
-// listHostsToLock returns the hosts that have an agent. They are in the order of their IDs, so that one of two
-// competing commands gets all the locks.
-func (f *Fleet) listHostsToLock() []*Host {
-	// The local host is locked even if compose.hosts does not list it, so it gets an entry of its own.
-	local := f.NewAgentOnlyHost()
-
-	var hosts []*Host
-	if !f.FromCheckout {
-		hosts = append(hosts, local)
-	}
-	for _, h := range f.Hosts {
-		// Two lines of compose.hosts may lead to the same machine, whose lock can be taken only once.
-		isDuplicate := h.ID != "" && slices.ContainsFunc(hosts, func(other *Host) bool { return other.ID == h.ID })
-		hasRemoteAgent := h.Link.Agent != nil && !h.IsLocal
-		if hasRemoteAgent && !isDuplicate {
-			hosts = append(hosts, h)
-		}
-	}
-
-	slices.SortStableFunc(hosts, func(a, b *Host) int { return strings.Compare(a.ID, b.ID) })
-
-	return hosts
 }

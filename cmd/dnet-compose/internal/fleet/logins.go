@@ -64,7 +64,7 @@ func NewLogins() *Logins {
 // of them at a time asks for a passphrase, or about a host key.
 func (l *Logins) open(ctx context.Context, destination sshlogin.Target, hasSiblings bool) (*agentLogin, *loginFailure) {
 	if l == nil {
-		return startAgent(ctx, destination)
+		return startAgent(ctx, destination, agentScript)
 	}
 	if login := l.take(destination); login != nil {
 		return login, nil
@@ -76,7 +76,7 @@ func (l *Logins) open(ctx context.Context, destination sshlogin.Target, hasSibli
 	defer time.AfterFunc(startTime, release).Stop()
 
 	if l.canPrompt && hasSiblings {
-		login, failure := startAgent(ctx, destination, "-o", "BatchMode=yes")
+		login, failure := startAgent(ctx, destination, agentScript, "-o", "BatchMode=yes")
 		if failure == nil || failure.exitCode != exitSSH || !needsPrompt.MatchString(failure.stderr) {
 			return login, failure
 		}
@@ -85,12 +85,12 @@ func (l *Logins) open(ctx context.Context, destination sshlogin.Target, hasSibli
 		defer l.prompting.Unlock()
 	}
 
-	return startAgent(ctx, destination)
+	return startAgent(ctx, destination, agentScript)
 }
 
-// startAgent logs in, and waits for the agent. The login outlives ctx, which only bounds the wait.
-func startAgent(ctx context.Context, destination sshlogin.Target, sshOptions ...string) (*agentLogin, *loginFailure) {
-	tunnel, err := startTunnel(destination.Command(context.Background(), agentScript, sshOptions...))
+// startAgent logs in, and waits for the agent that a script starts. The login outlives ctx, which only bounds the wait.
+func startAgent(ctx context.Context, destination sshlogin.Target, script string, sshOptions ...string) (*agentLogin, *loginFailure) {
+	tunnel, err := startTunnel(destination.Command(context.Background(), script, sshOptions...))
 	if err != nil {
 		return nil, &loginFailure{exitCode: notStarted, cause: err}
 	}

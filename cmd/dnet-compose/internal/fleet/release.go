@@ -33,15 +33,3 @@ func newTooOldError(finding string) error {
 func newNoAgentError(host string, cause error) error {
 	return newTooOldError(fmt.Sprintf("%s runs a release without the agent (%v)", host, cause))
 }
-
-// joinTooOld returns those of the hosts' errors that report a release that is too old, or nil.
-func joinTooOld(errs []error) error {
-	var joined error
-	for _, err := range errs {
-		if errors.Is(err, errTooOld) {
-			joined = errors.Join(joined, err)
-		}
-	}
-
-	return joined
-}

@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"net/http"
@@ -70,6 +69,5 @@ func (g signalGate) endWithdrawal(ctx context.Context, id string) {
 		return
 	}
 
-	daemon := cmp.Or(g.host.Link.Daemon, g.withdrawer.daemon) // the local daemon stands in if the host has no agent
-	clearStopping(ctx, daemon, slices.Collect(maps.Values(container.NetworkSettings.Networks)))
+	clearStopping(ctx, g.host.Link.Daemon, slices.Collect(maps.Values(container.NetworkSettings.Networks)))
 }

@@ -77,9 +77,6 @@ func (g *imageGroup) fits(h *survey.Facts, image *images.Image) bool {
 
 // taggedOn returns the image that a host has under the group's name, or nil if it has none that fits.
 func (g *imageGroup) taggedOn(h *survey.Facts) *images.Image {
-	if h == nil { // callers pass LocalHost(), which may be nil
-		return nil
-	}
 	if image := h.Images.Find(g.tag); image != nil && g.fits(h, image) {
 		return image
 	}

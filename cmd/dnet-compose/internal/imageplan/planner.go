@@ -3,6 +3,9 @@
 package imageplan
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
@@ -16,6 +19,10 @@ type Planner struct {
 	// Plan has the actions and messages that have not been returned yet.
 	plan.Plan
 
+	// own is the user's Docker: that of the host with the checkout, or the engine of --local-images. It builds what it can, and its
+	// images count first. Without either, it is a host that has nothing.
+	own *survey.Facts
+
 	// These collect services by host, so that each host has one pull and one build.
 	pulls, optionalPulls, builds, fallbackBuilds map[string][]string
 	// later has the actions that follow the pulls and builds.
@@ -28,7 +35,12 @@ type Planner struct {
 
 // New returns a planner for one command.
 func New(p *project.Project, s survey.Survey, r plan.Request) *Planner {
+	if s.OwnEngine != nil {
+		s.Hosts = append(slices.Clip(s.Hosts), s.OwnEngine)
+	}
+
 	return &Planner{
+		own:            cmp.Or(s.FindCheckoutHost(), s.OwnEngine, &survey.Facts{}),
 		project:        p,
 		Survey:         s,
 		Request:        r,

@@ -40,7 +40,7 @@ func (p *Planner) findProtectedImage(g *imageGroup, service string) *candidate {
 	// HasVolumes covers a VOLUME in the image. An image that was sent from another host may have lost its registry
 	// digest, so the local image under the tag is evidence of a pull too.
 	hasData := slices.ContainsFunc(p.project.Services[service].Volumes, p.project.HoldsDataNow) || current.HasVolumes
-	isPulled := p.withKnownOrigin(current.Version).Pulled || p.hasPulledTag(g, p.LocalHost())
+	isPulled := p.withKnownOrigin(current.Version).Pulled || p.hasPulledTag(g, p.own)
 	if !hasData || !isPulled {
 		return nil
 	}
@@ -169,7 +169,7 @@ func (p *Planner) unrecordedProjectRunsTag(g *imageGroup, h *survey.Facts) bool 
 
 // chooseProtectedImage returns the image for a group with protected services. It returns nil after a refusal.
 func (p *Planner) chooseProtectedImage(g *imageGroup) *candidate {
-	local := g.tagCandidate(p.LocalHost())
+	local := g.tagCandidate(p.own)
 	services := lists.SortedKeys(g.protected)
 
 	var chosen *candidate

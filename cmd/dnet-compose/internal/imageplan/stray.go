@@ -28,7 +28,7 @@ func (p *Planner) DescribeStrayImage(h *survey.Facts, service string, container 
 		return ""
 	}
 	isRunning := slices.ContainsFunc(source.ContainersOf(p.project, service), func(c survey.Container) bool { return c.HasImage(stray) })
-	if source.IsLocal && !isRunning {
+	if source == p.own && !isRunning {
 		return ""
 	}
 

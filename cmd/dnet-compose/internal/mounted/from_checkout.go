@@ -99,8 +99,12 @@ func (r *Report) adopt(entry, old Entry) Entry {
 }
 
 // PrivateFiles returns the files and directories of a mount that other users cannot read on a host once they are
-// copied, by their paths there. It leaves out those inside such a directory.
+// copied, by their paths there. It leaves out those inside such a directory. It returns none if the copies keep their owners.
 func PrivateFiles(project, host *Report, root string) map[string]Entry {
+	if !project.isCheckout {
+		return nil
+	}
+
 	tree := project.forHost(host, root).Trees[root]
 	hostTree := host.Trees[root]
 

@@ -5,13 +5,14 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 )
 
-// RecordFiles notes the checksums of the project's own files on the local host.
+// RecordFiles notes the checksums of the project's own files on the host with the checkout.
 type RecordFiles struct {
+	Host  string
 	Batch mounted.Batch
 }
 
 // Describe implements Action.
-func (RecordFiles) Describe() (string, []string) { return "", nil }
+func (a RecordFiles) Describe() (string, []string) { return a.Host, nil }
 
 // CheckReaders warns if a service's user may be unable to read some of its mounted files. It is an action because the
 // image, which can name that user, may have to be pulled or built first.

@@ -67,8 +67,6 @@ func (p *planner) checkDockerAPI(h *survey.Facts, services []string) {
 		}
 
 		switch runsService := p.project.IsPlacedOn(h.Name, name); {
-		case h.Version == "": // only a host with a shell reports dnet's version and settings
-			p.Warn("%s is not reached over SSH, so its setting dockerapi is not checked", h.Name)
 		case runsService && h.DockerAPI != "":
 			p.Refuse("%s serves the read-only Docker API at %q, not at the default path; "+
 				"mount that in the Compose file, in the place of the line for service %q", h.Name, h.DockerAPI, name)

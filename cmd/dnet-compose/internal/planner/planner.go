@@ -255,17 +255,17 @@ func (p *planner) planFiles(services []string) { p.Include(p.files.PlanFiles(ser
 
 func (p *planner) planInstallFiles(step project.Step) { p.Add(p.files.PlanInstallFiles(step)...) }
 
-// PlanImages plans to give the hosts of some services their images.
+// planImages plans to give the hosts of some services their images.
 func (p *planner) planImages(services []string) {
 	p.Include(p.images.PlanImages(services))
 	maps.Copy(p.skipsComposeDryRun, p.images.AwaitsImage)
 }
 
-// planSavedOverride plans to save the local host's override, except in a Checkout, where a plain "docker compose" is
+// planSavedOverride plans to save the override in a checkout that is a host's directory. In any other, a plain "docker compose" is
 // the user's own development.
 func (p *planner) planSavedOverride() {
-	if p.project.Checkout == nil {
-		p.Add(plan.WriteOverride{})
+	if h := p.FindCheckoutHost(); h != nil {
+		p.Add(plan.WriteOverride{ListedName: h.ListedName()})
 	}
 }
 

@@ -75,7 +75,7 @@ func (p *planner) hasAnonymousVolume(h *survey.Facts) bool {
 func (p *planner) plainComposeCommand(h *survey.Facts, skipOverride bool) []string {
 	words := []string{"docker"}
 	i := slices.IndexFunc(p.project.Hosts, func(line project.Host) bool { return line.Name == h.Name })
-	if i >= 0 && !h.IsLocal {
+	if i >= 0 && h.SSH != nil {
 		words = append(words, p.project.Hosts[i].DockerFlag())
 	}
 
@@ -98,12 +98,11 @@ func withoutFileAndNameFlags(flags []string) []string {
 }
 
 // composeOnHostCommand returns the words of a "docker compose" command that runs on a host, with the files from which
-// the project was started there. It returns nil unless the command runs in a Checkout, and the project was started from
-// another directory.
+// the project was started there. It returns nil unless the project was started from another directory than the checkout.
 func (p *planner) composeOnHostCommand(h *survey.Facts) []string {
 	for _, container := range h.Containers {
 		directory := container.Labels[project.LabelWorkingDir]
-		if p.project.Checkout == nil || container.Service(p.project.Name) == "" || directory == p.project.Checkout.Directory {
+		if container.Service(p.project.Name) == "" || directory == p.project.Checkout.Directory {
 			continue
 		}
 

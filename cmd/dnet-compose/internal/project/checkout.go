@@ -3,7 +3,6 @@ package project
 import (
 	"errors"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 )
 
-// With the line "project: directory PATH" in compose.hosts, any checkout on any machine can deploy. The plan then has
-// no local host, and all its paths are those of the hosts.
+// Every project is a checkout with a directory on the hosts, and all paths of a plan are those of the hosts. The line
+// "project: directory PATH" names that directory. Without the line, it has the path of the checkout.
 
 // directoryLine matches the line that names the project's directory on the hosts.
 var directoryLine = regexp.MustCompile(`^\s*project\s*:\s*directory(?:\s+(.*?))?\s*$`)
@@ -23,13 +22,19 @@ var directoryLine = regexp.MustCompile(`^\s*project\s*:\s*directory(?:\s+(.*?))?
 // nameVariable matches the only variable that a directoryLine may have.
 var nameVariable = regexp.MustCompile(`\$(\{COMPOSE_PROJECT_NAME\}|COMPOSE_PROJECT_NAME\b)`)
 
-// Checkout is where a project's files are, if that is not the project's directory on one of its hosts.
+// Checkout is the directory from which a command reads the project's files.
 type Checkout struct {
 	// Directory is on the local machine. It is empty if the command has none of the project's files.
 	Directory string
-	// ComposeFiles are the user's own. Sources also has the files that they include, and the environment files.
-	ComposeFiles, Sources []string
-	// Home is the user's home directory, or empty.
+	// IsInPlace is true if the project is deployed from its own directory on a host of the cluster. That host takes part in
+	// every command, and the other hosts mirror its files, with their owners. The following fields are then empty.
+	IsInPlace bool
+
+	// ComposeFiles are the user's own, without the PathsFile.
+	ComposeFiles []string
+	// Private lists the files that a mount of the whole directory leaves out, besides the services' env files and secrets.
+	Private []string
+	// Home is the user's home directory, which the hosts do not have.
 	Home string
 }
 
@@ -62,7 +67,7 @@ func (f *hostsFile) setDirectory(text, projectName string) error {
 func (p *Project) Directory() string { return p.Model.WorkingDir }
 
 // HasFiles reports whether the command has the project's files.
-func (p *Project) HasFiles() bool { return p.Checkout == nil || p.Checkout.Directory != "" }
+func (p *Project) HasFiles() bool { return p.Checkout.Directory != "" }
 
 // WithCheckout returns the project with its paths below a directory of the hosts, and with its files in a checkout.
 func (p Project) WithCheckout(directory string, checkout Checkout) *Project {
@@ -70,14 +75,14 @@ func (p Project) WithCheckout(directory string, checkout Checkout) *Project {
 	moved.WorkingDir = directory
 
 	p.Model = &moved
-	p.Checkout = &checkout
+	p.Checkout = checkout
 
 	return &p
 }
 
 // UserFiles returns the user's own Compose files, without the PathsFile of a checkout.
 func (p *Project) UserFiles() []string {
-	if p.Checkout != nil && len(p.Checkout.ComposeFiles) > 0 {
+	if len(p.Checkout.ComposeFiles) > 0 {
 		return p.Checkout.ComposeFiles
 	}
 
@@ -86,9 +91,6 @@ func (p *Project) UserFiles() []string {
 
 // LocalPath returns the place in the checkout that corresponds to a path on the hosts.
 func (p *Project) LocalPath(hostPath string) string {
-	if p.Checkout == nil {
-		return hostPath
-	}
 	local, _ := mounted.Rebase(hostPath, p.Directory(), p.Checkout.Directory) // any other path stays
 
 	return local
@@ -207,11 +209,11 @@ func (p *Project) moveServicePaths(s types.ServiceConfig) servicePaths {
 // privatePaths returns the paths on the hosts of the checkout's files that hold any service's variables and secrets.
 // A mount of the whole directory leaves them out. A file that is mounted by its name, or with a subdirectory, is copied.
 func (p *Project) privatePaths() []string {
-	if p.Checkout == nil || !p.HasFiles() {
+	candidates := slices.Clone(p.Checkout.Private)
+	if len(candidates) == 0 {
 		return nil
 	}
 
-	candidates := append(slices.Clone(p.Checkout.Sources), filepath.Join(p.Checkout.Directory, ".git"))
 	for _, s := range p.Services {
 		for _, file := range s.EnvFiles {
 			candidates = append(candidates, file.Path)

@@ -63,8 +63,8 @@ type Project struct {
 	// Configuration is empty until a survey has found it. readOnly is set by WithReadOnly.
 	Configuration Configuration
 	readOnly      []string
-	// Checkout is nil if the command runs on a host, and the project has the same path there as on the others.
-	Checkout *Checkout
+	// Checkout is in place until WithCheckout has moved the project's paths.
+	Checkout Checkout
 }
 
 // Invalidf returns an error for a mistake in the project's files or in the command line.
@@ -86,6 +86,7 @@ func newPlacement(project *types.Project, file hostsFile) (*Project, error) {
 		HostsByService:   map[string][]string{},
 		DeclaredOverlays: map[string]string{},
 		Separator:        "-",
+		Checkout:         Checkout{Directory: project.WorkingDir, IsInPlace: true},
 	}
 	if err := p.assignHosts(); err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // This file replaces the record that release 0.8.0 has stored on the deploying host with the hosts' parts.
@@ -33,7 +34,7 @@ func (s *Store) deleteFirstRecords(ctx context.Context) error {
 
 	deleteBlob := func(name string, hosts []*fleet.Host) []error {
 		return fleet.ForEachHost(hosts, func(_ int, h *fleet.Host) error {
-			return h.CallIfAgentKeepsState(func() error { return h.Link.Agent.WriteBlob(ctx, s.project.Name, name, nil) })
+			return cnm.Wrap(h.Name, h.Link.Agent.WriteBlob(ctx, s.project.Name, name, nil))
 		})
 	}
 

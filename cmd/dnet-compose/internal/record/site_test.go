@@ -1,12 +1,17 @@
 package record
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/console"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
@@ -48,6 +53,16 @@ func (a *fakeAgent) WriteBlob(_ context.Context, _, name string, data []byte) er
 	return a.writeErr
 }
 
+// daemonOfA answers each request with the identity of host a.
+type daemonOfA struct{}
+
+func (daemonOfA) RoundTrip(*http.Request) (*http.Response, error) {
+	answer := httptest.NewRecorder()
+	err := json.NewEncoder(answer).Encode(httpapi.Info{ControllerID: "a"})
+
+	return answer.Result(), err
+}
+
 // site has the administrators a and b and the worker w, which run "web", "db" and "cache". The command runs on host a.
 type site struct {
 	t       *testing.T
@@ -63,19 +78,24 @@ type site struct {
 func newSite(t *testing.T) *site {
 	model := projecttest.Load(t, "services: {web: {image: x}, db: {image: x}, cache: {image: x}}")
 	s := &site{t: t, project: surveytest.Place(t, model, "a web;b db;w cache"), agents: map[string]*fakeAgent{}}
-	s.fleet = fleet.New(s.project, fleet.Config{Console: &console.Console{Notef: s.note}})
+	local := &fakeAgent{blobs: map[string][]byte{}}
+	s.agents["a"] = local
+
+	daemon, err := client.New("", client.WithTransport(func(http.RoundTripper) http.RoundTripper { return daemonOfA{} }))
+	check(t, err)
+
+	// The fleet connects only to the daemon of this machine.
+	s.fleet = fleet.New(s.project, fleet.Config{Console: &console.Console{Notef: s.note}, Local: local, Files: local, Daemon: daemon, IsInDirectory: true})
+	check(t, s.fleet.Connect(t.Context(), "", []string{"a", "b", "w"}, true))
 
 	for _, name := range []string{"a", "b", "w"} {
-		s.agents[name] = &fakeAgent{blobs: map[string][]byte{}}
+		s.agents[name] = cmp.Or(s.agents[name], &fakeAgent{blobs: map[string][]byte{}})
 		s.members = append(s.members, httpapi.Host{ID: name, Name: name, Worker: name == "w"})
 
 		h := &fleet.Host{Facts: survey.Facts{Name: name, ID: name}}
 		h.Link.Agent = s.agents[name]
 		s.fleet.Hosts = append(s.fleet.Hosts, h)
 	}
-
-	s.fleet.Local = s.agents["a"]
-	s.fleet.Self.ControllerID = "a"
 
 	return s
 }

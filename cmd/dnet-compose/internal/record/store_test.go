@@ -60,7 +60,6 @@ func TestWhichHostsKeepTheRecord(t *testing.T) {
 	}{
 		"the administrators": {func(*site) {}, "[a b]"},
 		"an unlisted local":  {func(s *site) { s.fleet.Hosts = s.fleet.Hosts[1:] }, "[b a]"},
-		"without an agent":   {func(s *site) { s.fleet.FindHost("b").Link.Agent = nil }, "[a]"},
 		"an unreadable part": {func(s *site) { s.agents["b"].readErr = syscall.EIO }, "[a]"},
 		"of another cluster": {func(s *site) { s.fleet.FindHost("b").ID = "stranger" }, "[a]"},
 		"a damaged part":     {func(s *site) { s.agents["b"].blobs[versions.PartBlob] = []byte("{") }, "[a b]"},
@@ -183,8 +182,7 @@ func TestOutlineRemembersTheHostOfEachLine(t *testing.T) {
 	projecttest.Prints(t, "the members", store.Record.Outline.Members, "map[a:{a a} b:{b b} w:{w w}]")
 
 	// Host b does not answer, and this machine happens to have its name. Host w has left the cluster.
-	s.fleet.Hosts = s.fleet.Hosts[:1]
-	s.fleet.UnlistedLocal = &fleet.Host{Facts: survey.Facts{Name: "b", ID: "a", Unlisted: true}}
+	s.fleet.Hosts = []*fleet.Host{{Facts: survey.Facts{Name: "b", ID: "a", Unlisted: true}}}
 	store.members = s.members[:2]
 
 	store.UpdateOutline()

@@ -40,7 +40,7 @@ func (r *Recorder) judgeServices(ctx context.Context, services []string) (servin
 	failed = map[string]bool{}
 
 	fleet.ForEachHost(r.fleet.Hosts, func(_ int, h *fleet.Host) error {
-		fanout.Each(h.ContainersOf(r.Project, services...), h.RequestLimit(), func(_ int, c survey.Container) error {
+		fanout.Each(h.ContainersOf(r.Project, services...), fleet.MaxRequests, func(_ int, c survey.Container) error {
 			balanced, balancedErr := listBalanced()
 			latest, err := h.Inspect(ctx, c.ID)
 			if err == nil && latest.State.IsStopped() {

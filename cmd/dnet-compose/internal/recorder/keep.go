@@ -11,6 +11,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/record"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -65,8 +66,8 @@ func (r *Recorder) tagCurrentImages(ctx context.Context, h *fleet.Host, services
 	return added, nil
 }
 
-// keepOriginalFiles pins the files of the next versions on the local host, before the user can edit them again. It
-// also keeps them for hosts that get a service later.
+// keepOriginalFiles pins the files of the next versions on a host that deploys in place, before the user can edit them
+// again. It also keeps them for hosts that get a service later.
 //
 // Another host still has the files of the running versions. It pins those that a killed command has left unpinned.
 func (r *Recorder) keepOriginalFiles(ctx context.Context) error {
@@ -75,9 +76,8 @@ func (r *Recorder) keepOriginalFiles(ctx context.Context) error {
 		next = append(next, version.Mounts...)
 	}
 
-	// If compose.hosts does not list the local host, an empty one stands in: only its containers matter.
-	if localHost := cmp.Or(r.fleet.FindListedLocalHost(), &fleet.Host{}); len(next) > 0 {
-		if err := r.fleet.Local.UpdatePins(ctx, r.buildPinUpdate(localHost, next)); err != nil {
+	if len(next) > 0 {
+		if err := r.fleet.Files.UpdatePins(ctx, r.buildPinUpdate(next, r.fleet.ListAll()...)); err != nil {
 			return err
 		}
 	}
@@ -87,7 +87,7 @@ func (r *Recorder) keepOriginalFiles(ctx context.Context) error {
 		if len(replaced) == 0 {
 			return nil
 		}
-		return h.CallIfAgentKeepsState(func() error { return h.Link.Agent.UpdatePins(ctx, r.buildPinUpdate(h, replaced)) })
+		return cnm.Wrap(h.Name, h.Link.Agent.UpdatePins(ctx, r.buildPinUpdate(replaced, h)))
 	})...)
 }
 
@@ -138,14 +138,13 @@ func (r *Recorder) keepVersions(ctx context.Context, hasChanged bool) error {
 		if len(mounts) == 0 && !hasChanged {
 			return nil
 		}
-		return h.CallIfAgentKeepsState(func() error { return h.Link.Agent.UpdatePins(ctx, r.buildPinUpdate(h, mounts)) })
+		return cnm.Wrap(h.Name, h.Link.Agent.UpdatePins(ctx, r.buildPinUpdate(mounts, h)))
 	})...)
 }
 
-// findDeliveredMounts returns the mounts of the services' current versions whose files the command has put on a remote
-// host.
+// findDeliveredMounts returns the mounts of the services' current versions whose files the command has put on a host.
 func (r *Recorder) findDeliveredMounts(h *fleet.Host, services []string) []versions.Mount {
-	if h.IsLocal || r.Request.Kind == plan.Restore { // a rolled-back container mounts pins, and not the host's usual files
+	if r.Request.Kind == plan.Restore { // a rolled-back container mounts pins, and not the host's usual files
 		return nil
 	}
 
@@ -162,8 +161,8 @@ func (r *Recorder) findDeliveredMounts(h *fleet.Host, services []string) []versi
 }
 
 // buildPinUpdate returns the request that has a host pin some mounts. The host removes its other pins, so the request
-// also lists the pins of all recorded versions, and the paths that containers still mount.
-func (r *Recorder) buildPinUpdate(h *fleet.Host, mounts []versions.Mount) mounted.PinUpdate {
+// also lists the pins of all recorded versions, and the paths that the containers of some hosts still mount.
+func (r *Recorder) buildPinUpdate(mounts []versions.Mount, hosts ...*fleet.Host) mounted.PinUpdate {
 	update := mounted.PinUpdate{PinSet: r.store.BuildPinSet(mounts)}
 
 	for _, service := range r.record.ListServices() {
@@ -171,7 +170,7 @@ func (r *Recorder) buildPinUpdate(h *fleet.Host, mounts []versions.Mount) mounte
 			update.Keep = slices.AppendSeq(update.Keep, maps.Keys(r.store.BuildPinSet(version.Mounts).Roots))
 		}
 	}
-	for _, c := range h.Containers {
+	for _, c := range lists.FlatMap(hosts, func(h *fleet.Host) []survey.Container { return h.Containers }) {
 		for _, m := range c.Mounts {
 			update.Mounted = append(update.Mounted, m.Source)
 		}

@@ -103,8 +103,9 @@ func (s *site) newCommand(kind plan.Kind) *command {
 	s.check(err)
 
 	members := []httpapi.Host{{ID: "a", Name: "a", Self: true}, {ID: "b", Name: "b"}}
-	f := fleet.New(s.project, fleet.Config{Console: &console.Console{Notef: s.note}, Programs: s, Local: s.a, Daemon: daemon})
-	f.Self.ControllerID = "a"
+	config := fleet.Config{Console: &console.Console{Notef: s.note}, Programs: s, Local: s.a, Files: s.a, Daemon: daemon}
+	config.MachineID = func() string { return "a" }
+	f := fleet.New(s.project.WithCheckout(s.project.Directory(), project.Checkout{Directory: s.project.Directory()}), config)
 	f.Hosts = f.AskUnlisted(s.t.Context(), members, s.readFacts)
 
 	store := record.Read(s.t.Context(), f, s.project, members)
@@ -133,13 +134,13 @@ func (s *site) readFacts(_ context.Context, h *fleet.Host) error {
 	stamp, _ := strconv.ParseInt(string(fake.blobs[versions.StampBlob]), 10, 64)
 
 	h.Unlisted = false
-	h.IsLocal = fake == s.a
+	h.HasCheckout = fake == s.a
 	h.Containers = slices.Clone(fake.containers)
 	h.Networks = fake.networks
 	h.Volumes = fake.volumes
 	h.Storage = agent.Storage{State: "/state", Stamp: stamp, Places: maps.Clone(fake.places)}
 	h.Images.Set("x", newImage(s.image))
-	if !h.IsLocal {
+	if !h.HasCheckout {
 		h.Files = describeFiles(fake)
 	}
 

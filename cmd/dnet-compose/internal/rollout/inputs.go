@@ -31,9 +31,9 @@ func ReadInputs(files *composefile.Project, p *project.Project, services []strin
 			paths = append(paths, file.Path)
 		}
 
-		// A local replica mounts the original, and the others get a copy.
-		if p.Replicated(name) && p.Checkout == nil {
-			paths = append(paths, p.WatchedMounts(name)...)
+		// One replica may mount the original, while the others get a copy.
+		if p.Replicated(name) && p.HasFiles() {
+			paths = append(paths, lists.Map(p.WatchedMounts(name), p.LocalPath)...)
 		}
 	}
 

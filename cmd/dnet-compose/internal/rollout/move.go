@@ -334,9 +334,9 @@ func (e *Executor) checkMove(ctx context.Context, action plan.CheckMove) error {
 	for _, planned := range m.copies {
 		size += planned.target.Original.Bytes
 	}
-	if e.Fleet.FromCheckout && size >= fleet.LargeTransfer {
-		e.Notef("%s of data from %s pass through this machine while their service is stopped; "+
-			"on a slow connection, run the command on a host\n", console.FormatSize(size), m.from.Name)
+	if size >= fleet.LargeTransfer {
+		e.Notef("%s of data from %s pass through this machine while their service is stopped, so it needs a fast connection\n",
+			console.FormatSize(size), m.from.Name)
 	}
 
 	return nil

@@ -53,7 +53,7 @@ func (m *dataMove) checkStillStopped(ctx context.Context) error {
 // were running. before is their state before this move. It also starts a container that an earlier, killed move has
 // stopped.
 func (m *dataMove) resumeContainers(ctx context.Context, before []survey.Container) error {
-	errs := fanout.Each(before, m.from.RequestLimit(), func(_ int, c survey.Container) error {
+	errs := fanout.Each(before, fleet.MaxRequests, func(_ int, c survey.Container) error {
 		current, err := m.from.Inspect(ctx, c.ID)
 		if err != nil {
 			return err

@@ -14,9 +14,9 @@ func TestPrintedCommandBringsACopyBack(t *testing.T) {
 	const standIns = `dnet() { echo "$*"; }; sudo() { "$@"; }; ssh() { shift 4; eval "$1"; }; `
 	const copies = `mkdir "my data" aside; echo moved >"my data/row"; echo earlier >aside/row; `
 
-	for _, facts := range []survey.Facts{{IsLocal: true}, {SSH: []string{"host2"}}} {
+	for _, facts := range []survey.Facts{{}, {SSH: []string{"host2"}}} {
 		m := &dataMove{Executor: &Executor{}, action: plan.MoveData{Services: []string{"db"}}, to: &fleet.Host{Facts: facts}}
-		m.to.Storage.Sudo = !facts.IsLocal
+		m.to.Storage.Sudo = facts.SSH != nil
 
 		shell := exec.Command("sh", "-ec", standIns+copies+m.commandToSwap("my data", "aside")+`; cat "my data/row" aside/row`)
 		shell.Dir = t.TempDir()

@@ -5,20 +5,15 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// SSHCommand returns the ssh command, to which the caller appends what to run on the host. It returns nil for the local
-// host, for which h may be nil.
+// SSHCommand returns the ssh command, to which the caller appends what to run on the host. It returns nil for this machine,
+// for which h may be nil.
 func (h *Facts) SSHCommand() []string {
-	if h == nil || h.IsLocal {
+	if h == nil || h.SSH == nil {
 		return nil
 	}
 
 	// The user's ssh_config may start tmux at each login. ssh would then refuse the command, or mangle an archive.
-	command := []string{"ssh", "-T", "-o", "RemoteCommand=none"}
-	if h.SSH == nil { // only its Docker is reached, so its name is a guess at the SSH destination
-		return append(command, h.Name)
-	}
-
-	return append(command, h.SSH...)
+	return append([]string{"ssh", "-T", "-o", "RemoteCommand=none"}, h.SSH...)
 }
 
 // SSHPrefix returns the start of a command line that runs a program on the host, or "" for the local host.

@@ -17,7 +17,7 @@ import (
 
 // ReadNames reads what "ps" needs to tell which containers have no names. A fact that cannot be read only costs its note.
 func ReadNames(ctx context.Context, f *fleet.Fleet, p *project.Project) (networks []httpapi.Network) {
-	if f.Self.ControllerID == "" { // the daemon is down
+	if f.DaemonID == "" { // the daemon is down
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, fleet.OptionalTimeout)
@@ -49,7 +49,7 @@ func readDetached(ctx context.Context, f *fleet.Fleet, p *project.Project, endpo
 	type attachment struct{ hostID, network, container string }
 	known := map[attachment]bool{}
 	for _, e := range endpoints {
-		known[attachment{cmp.Or(e.HostID, f.Self.ControllerID), e.Network, e.ContainerName}] = true
+		known[attachment{cmp.Or(e.HostID, f.DaemonID), e.Network, e.ContainerName}] = true
 	}
 
 	fleet.ForEachHost(f.Hosts, func(_ int, h *fleet.Host) error {
@@ -72,7 +72,7 @@ func readDetached(ctx context.Context, f *fleet.Fleet, p *project.Project, endpo
 // hasLostEndpoint reports whether a host's daemon lacks a container's endpoint on a network, and Docker still has it afterwards.
 // A container that has just ended or restarted does not count.
 func hasLostEndpoint(ctx context.Context, h *fleet.Host, c survey.Container, network string) bool {
-	if h.Link.Daemon == nil || h.ID == "" {
+	if h.ID == "" {
 		return false
 	}
 

@@ -31,7 +31,7 @@ func (s *surveyor) readTaggedImages(ctx context.Context, h *fleet.Host) error {
 			return err
 		},
 		func() error {
-			errs := fanout.Each(names, h.RequestLimit(), func(i int, name string) (err error) {
+			errs := fanout.Each(names, fleet.MaxRequests, func(i int, name string) (err error) {
 				tags[i], err = record.ReadTags(ctx, s.fleet, h, name)
 				return err
 			})
@@ -87,7 +87,7 @@ func (s *surveyor) readUntaggedImages(ctx context.Context, h *fleet.Host) error 
 // moved, Docker's list shows the image's ID instead of the name, so such a container is inspected.
 func readImageNames(ctx context.Context, h *fleet.Host, containers []survey.Container) error {
 	names := make([]string, len(containers))
-	errs := fanout.Each(containers, h.RequestLimit(), func(i int, c survey.Container) error {
+	errs := fanout.Each(containers, fleet.MaxRequests, func(i int, c survey.Container) error {
 		if c.Image != c.ImageID {
 			names[i] = c.Image
 			return nil
@@ -116,7 +116,7 @@ func (s *surveyor) readOwnImages(ctx context.Context) error {
 	ctx, cancel := fleet.WithRequestTimeout(ctx)
 	defer cancel()
 
-	h, err := s.fleet.ConnectOwnEngine(ctx)
+	h, err := s.fleet.AddOwnEngine(ctx)
 	if err == nil {
 		err = fanout.Run(func() error { return h.ReadVersion(ctx) }, func() error { return s.readTaggedImages(ctx, h) })
 	}
@@ -124,8 +124,7 @@ func (s *surveyor) readOwnImages(ctx context.Context) error {
 		return fmt.Errorf("--local-images needs a Docker engine on this machine: %w", err)
 	}
 
-	s.found.Hosts = append(s.found.Hosts, &h.Facts)
-	s.fleet.UnlistedLocal = h
+	s.found.OwnEngine = &h.Facts
 
 	return nil
 }

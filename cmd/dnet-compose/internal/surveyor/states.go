@@ -113,10 +113,6 @@ func hasCrashed(state containerstate.State) bool {
 
 // readBootTime returns when the host last booted, or zero if that is unknown.
 func readBootTime(ctx context.Context, h *fleet.Host) time.Time {
-	if h.Link.Agent == nil {
-		return time.Time{}
-	}
-
 	facts, _ := h.Link.Agent.Survey(ctx, nil) // zero after an error
 	return facts.Booted
 }

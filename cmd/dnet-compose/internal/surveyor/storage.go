@@ -8,6 +8,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // readStorage inspects the places of the project's data on all hosts, and compares the hosts' stamps with the record. It
@@ -20,17 +21,16 @@ func (s *surveyor) readStorage(ctx context.Context) error {
 	ctx, cancel := fleet.WithRequestTimeout(ctx)
 	defer cancel()
 
-	hosts := s.fleet.ListWithUnlistedLocal()
-	errs := fleet.ForEachHost(hosts, func(_ int, h *fleet.Host) error {
+	hosts := s.fleet.ListAll()
+	errs := fleet.ForEachHost(hosts, func(_ int, h *fleet.Host) (err error) {
 		paths, hasData := s.found.ListDataPaths(s.project, &h.Facts)
 		if !hasData {
 			return nil
 		}
 
-		return h.CallIfAgentKeepsState(func() (err error) {
-			h.Storage, err = h.Link.Agent.InspectStorage(ctx, agent.StorageQuery{Project: s.project.Name, Paths: paths})
-			return err
-		})
+		h.Storage, err = h.Link.Agent.InspectStorage(ctx, agent.StorageQuery{Project: s.project.Name, Paths: paths})
+
+		return cnm.Wrap(h.Name, err)
 	})
 	if err := cmp.Or(errs...); err != nil {
 		return err
@@ -52,7 +52,7 @@ func (s *surveyor) readLocalMarks() {
 	s.found.LocalMarks = map[string]*datamove.Mark{}
 
 	for _, path := range s.project.WritablePaths() {
-		if local := s.found.LocalHost(); local != nil {
+		if local := s.found.FindCheckoutHost(); local != nil {
 			s.found.LocalMarks[path] = local.Storage.Places[path].Mark
 		} else if s.project.HasFiles() { // a checkout may be a former project directory
 			own := s.project.LocalPath(path)

@@ -3,31 +3,25 @@ package fleet
 import (
 	"encoding/json"
 	"net/http"
-	"os"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 )
-
-// EnvCheckout names the variable that makes several machines count as one checkout, as the fresh runners of a CI job.
-const EnvCheckout = "DNET_CHECKOUT"
-
-// CheckoutID identifies where the command's files come from. It is empty on a host whose daemon does not answer.
-func (f *Fleet) CheckoutID() string {
-	if name := os.Getenv(EnvCheckout); name != "" {
-		return "name " + name
-	}
-	if f.FromCheckout {
-		return f.MachineID()
-	}
-
-	return f.Self.ControllerID
-}
 
 // relabeler makes the label of each new container name the project's directory on the hosts, instead of the checkout.
 // Compose lets no override change that label, by which a command tells projects of the same name apart.
 type relabeler struct {
 	docker            http.RoundTripper
 	checkout, onHosts string
+}
+
+// wrap returns the transport through which a host's Docker gets the right label.
+func (l relabeler) wrap(docker http.RoundTripper) http.RoundTripper {
+	if l.checkout == l.onHosts {
+		return docker
+	}
+	l.docker = docker
+
+	return l
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -61,6 +55,3 @@ func (l relabeler) relabel(body []byte) []byte {
 
 	return body
 }
-
-// LargeTransfer is the size, in bytes, from which a transfer is announced.
-const LargeTransfer = 10e6
