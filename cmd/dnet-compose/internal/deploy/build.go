@@ -44,7 +44,8 @@ func (j *job) pull(ctx context.Context) error {
 
 		pulled, pullErr := e.Images.PullServices(ctx, h, hostServices)
 		if len(pulled) > 0 { // the record makes the next "up" deploy these images
-			pullErr = e.Execute(ctx, imageplan.AfterPull(j.project, found, &h.Facts, pulled))
+			now := j.fleet.Observe(found)
+			pullErr = e.Execute(ctx, imageplan.AfterPull(j.project, now, now.FindHost(h.Name), pulled))
 		}
 		err = errors.Join(err, pullErr)
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/planner"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/recorder"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/surveyor"
 )
@@ -16,7 +15,7 @@ func (j *job) printStatus(ctx context.Context, found survey.Survey, services []s
 	// With other files than the deployed ones, each comparison would advise a harmful "up".
 	if difference := j.explainOtherSelection(found.Record); difference != "" {
 		surveyor.ReadStates(ctx, j.fleet, j.project, services)
-		for _, note := range append(planner.ListFaults(j.project, found, j.options.RequestFor(services)), difference) {
+		for _, note := range append(planner.ListFaults(j.project, j.fleet.Observe(found), j.options.RequestFor(services)), difference) {
 			j.Notef("note: %s\n", note)
 		}
 		return
@@ -39,7 +38,7 @@ func (j *job) printStatus(ctx context.Context, found survey.Survey, services []s
 		})
 	}
 	reads.Wait()
-	recorder.AdoptSettings(j.project, found, j.chooseOverrides(found, services), j.hadDefaultPlatform)
+	found = j.adoptSettings(j.fleet.Observe(found), j.chooseOverrides(found, services))
 
 	for _, line := range complaints {
 		j.Notef("%s\n", line)

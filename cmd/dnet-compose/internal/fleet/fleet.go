@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -297,9 +298,30 @@ func (f *Fleet) IsTrusted(ctx context.Context, h *Host) bool {
 // FindHosts returns the hosts with the given names. All of them must have answered.
 func (f *Fleet) FindHosts(names []string) []*Host { return lists.Map(names, f.FindHost) }
 
-// ListFacts returns the facts of the listed hosts that have answered.
+// ListFacts returns the current facts of the listed hosts that have answered.
 func (f *Fleet) ListFacts() []*survey.Facts {
 	return lists.Map(f.Hosts, func(h *Host) *survey.Facts { return &h.Facts })
+}
+
+// Observe returns a survey like an earlier one, with a copy of what the fleet knows of its hosts by now.
+func (f *Fleet) Observe(earlier survey.Survey) survey.Survey {
+	now := earlier
+	now.Unreachable = maps.Clone(f.Unreachable)
+	now.Hosts = slices.Clone(earlier.Hosts)
+
+	for _, h := range f.ListAll() {
+		isSame := func(other *survey.Facts) bool {
+			return other.Name == h.Name && other.ID == h.ID && other.Unlisted == h.Unlisted
+		}
+		if i := slices.IndexFunc(now.Hosts, isSame); i >= 0 {
+			now.Hosts[i] = h.Clone()
+		}
+	}
+	for _, engine := range f.engines {
+		now.OwnEngine = engine.Clone()
+	}
+
+	return now
 }
 
 // ForEachHost calls a function for all hosts at once, and returns its results in their order.

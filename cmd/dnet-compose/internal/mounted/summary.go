@@ -197,7 +197,7 @@ func (t *Tree) expand(original Tree, names []string) error {
 		}
 
 		for _, name := range names[:run.Count] {
-			t.Entries[name], t.Marks[name] = run.apply(original.Entries[name])
+			t.Entries[name], t.Marks[name] = run.restoreEntry(original.Entries[name])
 		}
 		names = names[run.Count:]
 	}
@@ -208,8 +208,9 @@ func (t *Tree) expand(original Tree, names []string) error {
 	return nil
 }
 
-// apply returns the run's entry with the content of another, and its marks.
-func (r Run) apply(content Entry) (Entry, []Mark) {
+// restoreEntry returns an entry that the host has left out of its report, and the marks of that entry. The content is that of the
+// asking machine's own file, which is equal. All else comes from the run.
+func (r Run) restoreEntry(content Entry) (Entry, []Mark) {
 	entry := Entry{Kind: content.Kind, Size: content.Size, Sum: content.Sum, Mode: r.Mode, UID: r.UID, GID: r.GID, Unchanged: r.Unchanged}
 
 	entry.Source = r.Source

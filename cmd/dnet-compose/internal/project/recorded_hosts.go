@@ -83,7 +83,8 @@ func (v Viewpoint) isSelf(member versions.Member) bool {
 	return member.ID == v.SelfID || (v.SelfID == "" && v.IsOwnRecord && v.IsHere(member.Name))
 }
 
-// JoinOutlines returns an outline without services that has the hosts of some projects, or else the asked host.
+// JoinOutlines returns the project with which the verb ls runs, since that has none of its own. It has no services, and serves only
+// to reach the hosts of all recorded projects or, if there are none, the asked host.
 func JoinOutlines(asked Host, records []*versions.Record, view Viewpoint) versions.Outline {
 	lines := map[string]string{}
 	add := func(h Host) { lines[h.Name] = strings.TrimSuffix(h.Name+"="+h.Address+h.Context, "=") }

@@ -68,13 +68,14 @@ func (d *Down) End(ctx context.Context, hasRemovedVolumes bool) error {
 		return nil
 	}
 
-	d.store.Record.Data = dataplan.ForgetDeletedVolumes(d.found)
+	d.store.Record.Data = dataplan.ForgetDeletedVolumes(observe(d.found, d.fleet, d.store))
 
 	return d.store.Save(ctx)
 }
 
 func (d *Down) publishNotices(ctx context.Context) {
-	hasContainers := slices.ContainsFunc(d.found.Hosts, func(h *survey.Facts) bool { return len(h.Services(d.project.Name)) > 0 })
+	now := observe(d.found, d.fleet, d.store)
+	hasContainers := slices.ContainsFunc(now.Hosts, func(h *survey.Facts) bool { return len(h.Services(d.project.Name)) > 0 })
 
-	publishNotices(ctx, d.fleet, d.project, hasContainers, dataplan.ListExistingCopies(d.project, d.found, d.copies))
+	publishNotices(ctx, d.fleet, d.project, hasContainers, dataplan.ListExistingCopies(d.project, now, d.copies))
 }

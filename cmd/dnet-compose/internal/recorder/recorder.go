@@ -72,6 +72,17 @@ func New(hist *record.Store, f *fleet.Fleet, d Deployment) *Recorder {
 	return r
 }
 
+// observe returns the hosts and the record as the deployment has left them so far.
+func (r *Recorder) observe() survey.Survey { return observe(r.Survey, r.fleet, r.store) }
+
+// observe returns a survey like an earlier one, with the present state of the hosts and the record.
+func observe(earlier survey.Survey, f *fleet.Fleet, store *record.Store) survey.Survey {
+	now := f.Observe(earlier)
+	now.Record = store.Record
+
+	return now
+}
+
 // IsPending reports whether the deployment has begun, and has not ended.
 func (r *Recorder) IsPending() bool { return r.record.Pending != nil }
 
@@ -205,12 +216,12 @@ func (r *Recorder) Begin(ctx context.Context) error {
 	if r.Request.Kind != plan.Restore {
 		r.pending.Next = r.describeNextVersions()
 		r.pending.Settings = r.sumPlannedSettings()
-		r.pending.NewFiles = fileplan.ListServicesWithNewFiles(r.Project, r.Survey, r.Plan)
+		r.pending.NewFiles = fileplan.ListServicesWithNewFiles(r.Project, r.observe(), r.Plan)
 	}
 	r.record.Begin(r.pending, r.store.FingerprintHosts(r.fleet.Hosts))
 
 	if r.Survey.IsComplete {
-		r.record.Data = dataplan.Observe(r.Project, r.Survey)
+		r.record.Data = dataplan.Observe(r.Project, r.observe())
 		r.publishNotices(ctx)
 	}
 	if r.Request.Kind == plan.Deploy {

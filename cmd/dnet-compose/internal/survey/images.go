@@ -1,6 +1,9 @@
 package survey
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 )
@@ -15,6 +18,20 @@ type ImageFacts struct {
 
 	// inspected has images by their normalized names and by their IDs.
 	inspected map[string]*images.Image
+}
+
+func (f ImageFacts) clone() ImageFacts {
+	f.Record.Choices = slices.Clone(f.Record.Choices)
+	f.Record.Deployed = slices.Clone(f.Record.Deployed)
+	f.Record.Deliveries = slices.Clone(f.Record.Deliveries)
+	f.inspected = maps.Clone(f.inspected)
+
+	f.Tags = maps.Clone(f.Tags)
+	for repository, tags := range f.Tags {
+		f.Tags[repository] = images.Tags{Moves: slices.Clone(tags.Moves), Needs: maps.Clone(tags.Needs)}
+	}
+
+	return f
 }
 
 // Find returns the image with a name or an ID, or nil if the host lacks it or was not asked for it.
