@@ -73,7 +73,7 @@ func (j *job) build(ctx context.Context) error {
 	return errors.Join(err, j.fleet.UnreachableError())
 }
 
-// push implements the verb push for a project with the line "project: directory". Each image is pushed by the host on which
+// push implements the verb push if compose.hosts names a directory. Each image is pushed by the host on which
 // the verb build builds it.
 func (j *job) push(ctx context.Context) error {
 	isFlag := func(word string) bool { return strings.HasPrefix(word, "-") }

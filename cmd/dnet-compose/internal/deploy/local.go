@@ -22,7 +22,7 @@ func needsNoOtherHost(ctx context.Context, call command.ComposeCall, selection t
 	switch call.Verb {
 	case "bridge", "publish", "version":
 		return true
-	case "push": // in a checkout, a host has built the images
+	case "push": // from another directory, a host has built the images
 		return selection.File.FindHostDirectory("any") == ""
 	case "build":
 		return call.Flags.IsSet("check") || call.Flags.IsSet("print")

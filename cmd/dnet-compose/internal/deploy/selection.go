@@ -16,10 +16,9 @@ import (
 
 // A checkout has the files for development beside those for the hosts. This file keeps a forgotten flag from mixing them up.
 
-// describeSelection returns the files that the command uses, for the record. It returns nil for a project without the
-// line "project: directory", and for a command without files.
+// describeSelection returns the files that the command uses, for the record. It returns nil for a command without files.
 func (j *job) describeSelection() *versions.Selection {
-	if j.project.HostDirectory == "" || !j.project.HasFiles() {
+	if !j.project.HasFiles() {
 		return nil
 	}
 
@@ -34,6 +33,7 @@ func (j *job) describeSelection() *versions.Selection {
 	}
 
 	described := &versions.Selection{Target: j.source.selection.Target, Files: lists.Map(j.project.UserFiles(), toRelative)}
+	described.AreFound = j.project.Checkout.IsInPlace && !j.source.namesFiles
 
 	envFiles := lists.Map(j.source.EnvFiles, toRelative)
 	isDefault := slices.Equal(envFiles, []string{toRelative(filepath.Join(j.source.WorkingDir, ".env"))})
@@ -74,7 +74,9 @@ func (j *job) explainOtherSelection(record *versions.Record) string {
 		}
 	}
 
-	if len(used.Files) == 0 && !j.runsTask(record) {
+	// On the host that has deployed, an override may come and go, and .env may list other files. No flag is forgotten then.
+	areBothFound := deployed.AreFound && now.AreFound && j.isLastDeployer(record)
+	if len(used.Files) == 0 && !j.runsTask(record) && !areBothFound {
 		compare("file", deployed.Files, now.Files, written.Files)
 	}
 	if len(used.EnvFiles) == 0 {

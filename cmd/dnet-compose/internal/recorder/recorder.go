@@ -31,7 +31,7 @@ type Deployment struct {
 	Plan    *plan.Plan
 	// Model has the rendered definitions of the services, if the command deploys definitions.
 	Model versions.Model
-	// Selection is nil unless the project has the line "project: directory".
+	// Selection is nil for a command without the project's files.
 	Selection *versions.Selection
 	// ReadCommit returns the Git commit of the project's files, or "".
 	ReadCommit func(context.Context) string

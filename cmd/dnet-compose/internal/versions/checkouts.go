@@ -70,6 +70,8 @@ type Selection struct {
 	Files  []string `json:"files"`
 	// EnvFiles is empty for the default .env.
 	EnvFiles []string `json:"env_files,omitempty"`
+	// AreFound is true if the checkout was a host's own directory, and no flag or exported variable has named the Files.
+	AreFound bool `json:"found,omitempty"`
 }
 
 // AreSameFiles reports whether two lists of a Selection name the same files. Of a file outside the checkout, only the
