@@ -2,7 +2,8 @@
 //
 // # Generated deployments
 //
-// From a random seed, a test generates a series of changes to a Compose project on three hosts. It adds, renames, moves,
+// From a random seed, a test draws where the checkout is: on a host, with or without the line "project: directory", or on a
+// laptop. It then generates a series of changes to a Compose project on three hosts. It adds, renames, moves,
 // scales and removes services, rebuilds and breaks images, edits files in the project and on its hosts, and cuts a host's
 // power. After each change, the test runs "dnet compose up", disrupts it at a random point with an interrupt, a kill or an
 // injected failure, and then runs it again. test/deploy/story checks these rules:
@@ -22,8 +23,8 @@
 //   - After a disrupted "rollback", both "rollback" and "up" can finish.
 //   - The repeated command finishes the job, and a third one does nothing.
 //
-// "make test" runs 16 seeds against simulated hosts in virtual time (cmd/dnet-compose/internal/deploy), and "make long
-// ONLY=full-generated" about 300. With the race detector, each generated test of that package runs a tenth of its seeds. These runs
+// "make test" runs 18 seeds against simulated hosts in virtual time (cmd/dnet-compose/internal/deploy), and "make long
+// ONLY=full-generated" about 400. With the race detector, each generated test of that package runs a tenth of its seeds. These runs
 // also check that "up" takes each backend out of load balancing and drains its connections before stopping it, and that no
 // running backend is left out afterwards.
 //

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
@@ -72,13 +71,6 @@ func (s *site) Up(fault story.Fault, flags ...string) (string, bool) {
 
 func (s *site) RollBack(fault story.Fault, flags ...string) (string, bool) {
 	return s.runWithFault(s.project, "rollback", fault, flags)
-}
-
-func (s *site) DeployNeighbour(file, hosts string) {
-	neighbour := project{fleet: s.fleet, t: s.t, name: story.DefaultName}
-	check(s.t, s.fleet[0].Write(filepath.Join("my projects", neighbour.name, "compose.yaml"), file))
-	neighbour.place(hosts)
-	neighbour.run("dnet compose up --remove-orphans")
 }
 
 // runWithFault runs a verb of dnet compose in a checkout. To simulate a failed request, it cuts the SSH connections.
@@ -152,17 +144,4 @@ func listSeeds(t *testing.T, count uint64) (seeds []uint64) {
 		seeds = append(seeds, first+i)
 	}
 	return seeds
-}
-
-// TestGeneratedDeployments runs generated stories on real hosts. To repeat one story, pass its subtest's name to -run.
-func TestGeneratedDeployments(t *testing.T) {
-	kerneltest.NeedLong(t)
-	const seeds, edits = 10, 6
-	tally := story.Tally{}
-	for _, seed := range listSeeds(t, seeds) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			story.Run(t, newSite(t), seed, edits, tally)
-		})
-	}
-	t.Log(tally)
 }

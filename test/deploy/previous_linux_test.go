@@ -89,6 +89,62 @@ func TestTakeOverFromPrevious(t *testing.T) {
 	changesNothing()
 }
 
+// TestUpgradeOfAHostsCheckout has the previous release deploy a project from a host, as root or as a user without sudo. The first
+// up after the upgrade must change neither a container nor a file, and ask nothing.
+func TestUpgradeOfAHostsCheckout(t *testing.T) {
+	for name, login := range map[string]string{"root": "", "user": asLogin} {
+		t.Run(name, func(t *testing.T) { upgradeHostsCheckout(t, login) })
+	}
+}
+
+// upgradeHostsCheckout runs each dnet compose after the words of login.
+func upgradeHostsCheckout(t *testing.T, login string) {
+	const (
+		listState = `docker ps --quiet | sort | xargs -r docker inspect --format '{{.Id}} {{.State.StartedAt}}'
+			find '/var/lib/my projects/in-place' /var/lib/outside -type f -printf '%p %i %m %U %T@ %s\n' | sort`
+		showMotd = "docker exec in-place-web-1 cat /motd"
+	)
+
+	previous := binaries.Previous(t)
+	p := project{newFleetWithLogins(t, 2, func(h *host) { h.Programs = previous }), t, "in-place"}
+	compose := login + "dnet compose "
+
+	p.fleet[0].Run(t, allowSocketsScript+"chown -R 1000:1000 '/var/lib/my projects/in-place'")
+	for _, h := range p.fleet {
+		h.Run(t, "mkdir /var/lib/outside; hostname >/var/lib/outside/name")
+	}
+	image(t, p.fleet[0], "box", "one")
+
+	// Only root can move data, so the user has sudo for that one command.
+	p.place("host1 web uploads db", "root@host2 web")
+	p.run(compose + "up; docker exec in-place-db-1 sh -c 'echo order >/rows/first'; docker exec in-place-uploads-1 sh -c 'echo photo >/data/first'")
+	p.place("host1 web uploads", "root@host2 web db")
+	p.fleet[0].Run(t, "cp /etc/sudoers /run/sudoers; "+allowSudoScript)
+	p.run(compose + "up --move-data db; cat /run/sudoers >/etc/sudoers")
+	p.run(compose + "up; echo second >motd; VERSION=2 " + compose + "up")
+
+	describe := func() (state string) {
+		for _, h := range p.fleet {
+			state += h.Run(t, listState) + "\n"
+		}
+		return state
+	}
+	before := describe()
+
+	upgrade(t, p.fleet...)
+	p.fleet[0].Run(t, allowSocketsScript+`install "$(command -v docker)" `+testhost.ProgramsDir)
+
+	out := p.run("VERSION=2 "+compose+"up", "changed: none;")
+	if after := describe(); after != before || strings.Contains(out, "warning") {
+		t.Errorf("the hosts had\n%s\nand have\n%s\nafter:\n%s", before, after, out)
+	}
+
+	p.run(compose + "rollback")
+	p.each(showMotd, "first|first")
+	p.serves("192.0.2.2", 8080, "1 1")
+	p.run("cat motd data/first; "+compose+"exec -T db cat /rows/first /outside/name", "second\nphoto\norder\nhost2")
+}
+
 // BenchmarkGoalComposeUp compares dnet compose up, with nothing to change, to that of the previous release.
 func BenchmarkGoalComposeUp(b *testing.B) {
 	const limit = 1.1

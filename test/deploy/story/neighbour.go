@@ -11,9 +11,9 @@ import (
 func (s *story) deployNeighbour() {
 	const template = "name: %s\nservices:\n  %s: {image: %s, network_mode: none, stop_signal: SIGKILL, volumes: [%s]}\n"
 
-	// From a laptop, it is a second target of the same checkout, with copies of the same files.
+	// A second target of the same checkout gets copies of the same files.
 	var mounts string
-	if _, isLaptop := s.site.(Laptop); isLaptop {
+	if s.place != OnHost {
 		mounts = "'./" + Conf + ":/conf:ro'"
 	}
 

@@ -18,12 +18,10 @@ type Site interface {
 	Image(host, tag, content string)
 	// Power cuts or restores the power of a host.
 	Power(host string, on bool)
-	// Up runs dnet compose up on the first host, and returns its output.
+	// Up runs dnet compose up in the checkout, and returns its output.
 	Up(fault Fault, flags ...string) (output string, ok bool)
 	// RollBack is Up for dnet compose rollback.
 	RollBack(fault Fault, flags ...string) (output string, ok bool)
-	// DeployNeighbour deploys the project DefaultName from another directory, with a Compose file and a compose.hosts.
-	DeployNeighbour(file, hosts string)
 	// Observe describes a host that is on.
 	Observe(host string) Host
 }
@@ -53,7 +51,7 @@ type Host struct {
 	// Volumes holds the content of each volume's file "id". Files holds the files in the project's directory, except for the
 	// Compose files.
 	Volumes, Files map[string]string
-	// NeighbourFiles holds the files in the directory of the project DefaultName, if a Laptop has deployed it.
+	// NeighbourFiles holds the files in the directory of the project DefaultName, if that is a second target.
 	NeighbourFiles map[string]string
 	// Events are the starts and exits since the last observation.
 	Events []Event
@@ -83,7 +81,8 @@ type Tally map[string]int
 // story is the state of one generated sequence of edits and deployments.
 type story struct {
 	t      testing.TB
-	site   Site
+	site   DeploymentSite
+	place  Place
 	seed   uint64
 	random *rand.Rand
 	tally  Tally
@@ -102,9 +101,10 @@ type story struct {
 }
 
 // Run generates and runs the story for a seed, with the given number of edits. It fails the test at the first broken rule.
-func Run(t testing.TB, site Site, seed uint64, edits int, tally Tally) {
+func Run(t testing.TB, site DeploymentSite, seed uint64, edits int, tally Tally) {
 	s := &story{t: t, site: site, seed: seed, random: rand.New(rand.NewPCG(seed, 1)), tally: tally, images: map[string]int{}, oracle: newOracle()}
 	s.notef("seed %d", seed)
+	s.drawPlace()
 	s.project.files = map[string]string{Secret: "first", Conf + "/a": "first", Conf + "/sub/b": "first"}
 	s.rebuild("one")
 	s.rebuild("two")

@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -13,7 +12,6 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
-	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
@@ -280,21 +278,4 @@ func TestMoveVolumeFlag(t *testing.T) {
 			t.Errorf("%s becomes %s, want %s", value, got, want)
 		}
 	}
-}
-
-// TestGeneratedDeploymentsFromLaptop runs the stories of TestGeneratedDeployments from outside the cluster.
-func TestGeneratedDeploymentsFromLaptop(t *testing.T) {
-	const edits = 8
-	first := kerneltest.Seed(t) % 1e6
-	tally := story.Tally{}
-
-	for i := range countSeeds(2, 100) {
-		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
-			withSite(t, func(s *fakeSite) {
-				s.useLaptop("alice")
-				story.Run(s.t, laptopSite{s}, first+i, edits, tally)
-			})
-		})
-	}
-	t.Log(tally)
 }

@@ -168,7 +168,7 @@ func TestGeneratedWritableMounts(t *testing.T) {
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
 			withSite(t, func(s *fakeSite) {
 				s.useLaptop("alice")
-				story.RunWritable(s.t, laptopSite{s}, first+i, edits, tally)
+				story.RunWritable(s.t, checkoutSite{s}, first+i, edits, tally)
 			})
 		})
 	}

@@ -22,10 +22,12 @@ import (
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
-// fakeLaptop is a machine outside the cluster. It has a checkout and a Docker of its own, but no daemon.
+// fakeLaptop is a checkout, usually on a machine outside the cluster that has a Docker of its own, but no daemon.
 type fakeLaptop struct {
 	*fakeHost
 	directory string
+	// lacksDirectoryLine keeps the line "project: directory" from being added to compose.hosts.
+	lacksDirectoryLine bool
 	// files are the names of the Compose files that it has found.
 	files []string
 	// variables are those of its .env. No Compose file is interpolated with them.
@@ -51,6 +53,14 @@ func (s *fakeSite) useLaptop(user string) {
 	s.laptop = s.laptops[user]
 }
 
+// useCheckoutOn makes the following commands run in the project's directory on a host, without the line "project: directory".
+func (s *fakeSite) useCheckoutOn(host string) {
+	s.useLaptop(host)
+	s.laptop.fakeHost = s.host(host)
+	s.laptop.directory = fakeDirectory
+	s.laptop.lacksDirectoryLine = true
+}
+
 // localHost returns the machine on which the commands run.
 func (s *fakeSite) localHost() *fakeHost {
 	if s.laptop != nil {
@@ -62,8 +72,8 @@ func (s *fakeSite) localHost() *fakeHost {
 
 // localDaemon returns the client that a command has for the daemon of its own machine.
 func (s *fakeSite) localDaemon() *client.Client {
-	if s.laptop == nil {
-		return s.daemon(s.hosts[0])
+	if h := s.localHost(); slices.Contains(s.hosts, h) {
+		return s.daemon(h)
 	}
 
 	daemon, err := client.New("", client.WithTransport(func(http.RoundTripper) http.RoundTripper {
@@ -114,7 +124,7 @@ func (s *fakeSite) loadOnLaptop(ctx context.Context, original *source, added ...
 	files.EnvFiles = s.laptop.selection.Options.EnvFiles
 
 	lines := s.lines
-	if !strings.Contains(lines, "project: directory") {
+	if !strings.Contains(lines, "project: directory") && !s.laptop.lacksDirectoryLine {
 		lines += "\nproject: directory " + fakeDirectory
 	}
 
@@ -125,17 +135,37 @@ func (s *fakeSite) loadOnLaptop(ctx context.Context, original *source, added ...
 	loaded.loadWith = func(ctx context.Context, file string) (*source, error) {
 		return s.loadOnLaptop(ctx, original, append(slices.Clone(added), file)...)
 	}
-	loaded.placed, err = project.New(parsed, lines)
 
-	return &loaded, err
+	// The saved override is the one file that a command writes without an agent.
+	loaded.written = new(files)
+	loaded.written.Files = []string{filepath.Join(s.laptop.root, files.Files[0])}
+
+	if loaded.placed, err = project.New(parsed, lines); err != nil {
+		return nil, err
+	}
+	loaded.placed = loaded.placed.WithFiles(files.Files, false)
+
+	return &loaded, nil
 }
 
-// laptopSite plays a story from a laptop: what the story gives the first host goes there instead.
-type laptopSite struct{ *fakeSite }
+// checkoutSite plays a story from the current checkout: what the story gives the first host goes there.
+type checkoutSite struct{ *fakeSite }
+
+// PlaceCheckout implements story.DeploymentSite. No simulated host has this machine's name, so only its daemon shows that a
+// checkout in the named directory is on a host, as with a line that reaches that host over SSH.
+func (s checkoutSite) PlaceCheckout(place story.Place) {
+	if place == story.OnLaptop {
+		s.useLaptop("alice")
+		return
+	}
+
+	s.useCheckoutOn(story.Hosts()[0])
+	s.laptop.lacksDirectoryLine = place == story.OnHost
+}
 
 // Write implements story.Site.
-func (s laptopSite) Write(host, name, content string) {
-	if host != story.Hosts()[0] || strings.HasPrefix(name, "compose.") {
+func (s checkoutSite) Write(host, name, content string) {
+	if host != story.Hosts()[0] || s.laptop.fakeHost == s.hosts[0] || strings.HasPrefix(name, "compose.") {
 		s.fakeSite.Write(host, name, content)
 		return
 	}
@@ -144,23 +174,32 @@ func (s laptopSite) Write(host, name, content string) {
 }
 
 // Image implements story.Site.
-func (s laptopSite) Image(_, tag, content string) {
+func (s checkoutSite) Image(_, tag, content string) {
 	advanceClock(time.Minute)
 	s.laptop.buildImage(tag, content)
 }
 
 // Up implements story.Site.
-func (s laptopSite) Up(fault story.Fault, flags ...string) (output string, ok bool) {
+func (s checkoutSite) Up(fault story.Fault, flags ...string) (output string, ok bool) {
 	s.useEnvFile("production.env")
 
-	return s.fakeSite.Up(fault, append(slices.Clone(flags), "--local-images")...)
+	if s.laptop.fakeHost != s.hosts[0] {
+		flags = append(slices.Clone(flags), "--local-images")
+	}
+
+	return s.fakeSite.Up(fault, flags...)
 }
 
 // stagingDirectory is the directory of a second target on every fake host.
 const stagingDirectory = "/srv/staging"
 
-// DeployNeighbour implements story.Site.
-func (s laptopSite) DeployNeighbour(file, hosts string) {
+// DeployNeighbour implements story.DeploymentSite.
+func (s checkoutSite) DeployNeighbour(file, hosts string) {
+	if s.laptop.lacksDirectoryLine {
+		s.asProject(story.DefaultName, file, hosts, "up --remove-orphans")
+		return
+	}
+
 	s.laptop.selection = target.Selection{Flags: target.Flags{Target: "staging"}}
 	s.otherDirectory = stagingDirectory
 	s.asProject(story.DefaultName, file, hosts+"\nproject: directory "+stagingDirectory, "up --remove-orphans --local-images")
@@ -169,20 +208,20 @@ func (s laptopSite) DeployNeighbour(file, hosts string) {
 	s.otherDirectory = ""
 }
 
-// UseCompose implements story.Laptop.
-func (s laptopSite) UseCompose(isNewest bool) {
+// UseCompose implements story.DeploymentSite.
+func (s checkoutSite) UseCompose(isNewest bool) {
 	s.composeRelease = map[bool]string{true: "5.5.1"}[isNewest]
 }
 
-// RunWithoutEnvFile implements story.Laptop.
-func (s laptopSite) RunWithoutEnvFile(verb string, words ...string) (output string, ok bool) {
+// RunWithoutEnvFile implements story.DeploymentSite.
+func (s checkoutSite) RunWithoutEnvFile(verb string, words ...string) (output string, ok bool) {
 	s.useEnvFile("")
 
 	return s.runWithFault(verb, story.Fault{}, words)
 }
 
-// RunAsOtherProject implements story.Laptop.
-func (s laptopSite) RunAsOtherProject(verb string, words ...string) (output string, ok bool) {
+// RunAsOtherProject implements story.DeploymentSite.
+func (s checkoutSite) RunAsOtherProject(verb string, words ...string) (output string, ok bool) {
 	defer func(model *types.Project) { s.project = model }(s.project)
 
 	renamed := *s.project

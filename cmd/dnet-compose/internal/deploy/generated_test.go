@@ -19,17 +19,17 @@ func TestGeneratedDeployments(t *testing.T) {
 	// While a host is down, the first of these removes a service, and the second renames and moves one that has data.
 	// The third interrupts the update of a service with two containers on a host. The fourth restarts a dependency.
 	list := []uint64{492707, 492772, 906160, 981076}
-	for i := range countSeeds(12, 300) {
+	for i := range countSeeds(14, 400) {
 		list = append(list, first+i)
 	}
 	for _, seed := range list {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			withSite(t, func(s *fakeSite) { story.Run(s.t, s, seed, edits, tally) })
+			withSite(t, func(s *fakeSite) { story.Run(s.t, checkoutSite{s}, seed, edits, tally) })
 		})
 	}
 	t.Log(tally)
 	for _, what := range []string{"ended by kill", "ended by interrupt", "ended by fail", "refused moves", "moves", "rollbacks", "bad image", "bad file", "power", "service_healthy", "named changes", "second projects",
-		"groups ended by kill", "groups ended by fail"} {
+		"groups ended by kill", "groups ended by fail", string(story.OnHost), string(story.InNamedDirectory), string(story.OnLaptop)} {
 		if tally[what] == 0 && tally["ups"] > 2000 {
 			t.Errorf("no story has %s", what)
 		}
@@ -53,11 +53,6 @@ func requestStride() int {
 	}
 
 	return kerneltest.Count(2, 1)
-}
-
-// DeployNeighbour implements story.Site.
-func (s *fakeSite) DeployNeighbour(file, hosts string) {
-	s.asProject(story.DefaultName, file, hosts, "up --remove-orphans")
 }
 
 // asProject runs a command of a second project, whose services must have no network.
