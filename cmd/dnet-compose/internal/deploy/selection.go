@@ -33,7 +33,7 @@ func (j *job) describeSelection() *versions.Selection {
 	}
 
 	described := &versions.Selection{Target: j.source.selection.Target, Files: lists.Map(j.project.UserFiles(), toRelative)}
-	described.AreFound = j.project.Checkout.IsInPlace && !j.source.namesFiles
+	described.AreFound = !j.source.namesFiles
 
 	envFiles := lists.Map(j.source.EnvFiles, toRelative)
 	isDefault := slices.Equal(envFiles, []string{toRelative(filepath.Join(j.source.WorkingDir, ".env"))})
@@ -75,7 +75,7 @@ func (j *job) explainOtherSelection(record *versions.Record) string {
 	}
 
 	// On the host that has deployed, an override may come and go, and .env may list other files. No flag is forgotten then.
-	areBothFound := deployed.AreFound && now.AreFound && j.isLastDeployer(record)
+	areBothFound := deployed.AreFound && now.AreFound && j.followsOwnDeployment(record)
 	if len(used.Files) == 0 && !j.runsTask(record) && !areBothFound {
 		compare("file", deployed.Files, now.Files, written.Files)
 	}

@@ -180,9 +180,6 @@ func (p *Planner) asProject(name string) plan.Request {
 // PlanClaims plans to note the owners in each directory that names none yet. The actions must follow the staging of files,
 // which gives a new directory its mode, and precede the first container.
 func (p *Planner) PlanClaims() []plan.Action {
-	if !p.project.ClaimsDirectory() {
-		return nil
-	}
 	directory := p.project.Directory()
 
 	var actions []plan.Action
@@ -198,7 +195,7 @@ func (p *Planner) PlanClaims() []plan.Action {
 		isUsed = isUsed || h.Ownership.Exists || len(p.stagedChanges[h.Name]) > 0
 
 		// A program may refuse a data directory that is not empty. The record and the containers then name the owner.
-		if isUsed && !isData && !h.Ownership.HasClaimTo(directory) {
+		if isUsed && !isData && h.AwaitsClaim {
 			owners := lists.SortUnique(append(p.listOwners(h), p.project.Name))
 			actions = append(actions, plan.ClaimDirectory{Host: h.Name, Claim: mounted.Claim{Directory: directory, Projects: owners}})
 		}

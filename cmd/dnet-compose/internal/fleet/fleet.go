@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/docker/libnetwork/client"
@@ -37,9 +38,13 @@ type Fleet struct {
 	// relabeler lacks its transport, which differs for each host.
 	relabeler relabeler
 
-	// own is this machine, with only its agent and its daemon. isInPlace is project.Checkout.IsInPlace.
-	own       *Host
-	isInPlace bool
+	checkout project.Checkout
+	// own is this machine, with only its agent and its daemon. standing has that host once it has begun to deploy in place.
+	own      *Host
+	standing []*Host
+	// ownInfo is nil until the daemon of own has been asked.
+	ownInfo   *httpapi.Info
+	ownInfoMu sync.Mutex
 
 	// DaemonID is the ID of the host of Daemon, if that answers. DaemonAddress is the value of --host for that daemon, or empty
 	// for this machine's.
@@ -71,7 +76,7 @@ type Config struct {
 
 	// ReadTracking is mounted.ReadTracking on this machine.
 	ReadTracking func(ctx context.Context, directory string, roots []string) mounted.Tracking
-	// MachineID identifies this machine, unless it deploys in place.
+	// MachineID identifies this machine. If that deploys in place, the fleet replaces it with the daemon's ID.
 	MachineID func() string
 	// WorkingDir is the project's directory as Compose sees it here. IsInDirectory is true if that is also where the path of the
 	// project's directory on the hosts leads on this machine.
@@ -89,7 +94,7 @@ func New(p *project.Project, config Config) *Fleet {
 		withdrawer:  &withdrawer{Console: config.Console},
 		relabeler:   relabeler{checkout: config.WorkingDir, onHosts: p.Directory()},
 		own:         newOwnHost(config),
-		isInPlace:   p.Checkout.IsInPlace,
+		checkout:    p.Checkout,
 		Unreachable: map[string]error{},
 	}
 }
@@ -111,8 +116,10 @@ func (f *Fleet) Connect(ctx context.Context, onlyHost string, without []string, 
 	ctx, cancel := WithRequestTimeout(ctx)
 	defer cancel()
 
-	if err := f.identifyOwnHost(ctx, needsDaemons); err != nil {
-		return err
+	if f.checkout.IsInPlace {
+		if err := f.joinOwnHost(ctx, needsDaemons); err != nil {
+			return err
+		}
 	}
 
 	newHosts := map[*Host]project.Host{}
@@ -156,13 +163,13 @@ func (f *Fleet) connectHost(ctx context.Context, h *Host, line project.Host, nee
 	}
 	h.Link.Docker = f.relabeler.wrap(h.Link.Docker)
 
-	info, err := readDaemonInfo(ctx, h.Link.Daemon, needsDaemon)
+	info, err := f.describeDaemon(ctx, h.Link.Daemon, needsDaemon)
 	if err != nil {
 		return fmt.Errorf("%w; check that dnet runs there, "+
 			"and that a login other than root is in the group of its setting socketgroup", err)
 	}
 	h.setInfo(info)
-	f.recognizeCheckout(h)
+	f.recognizeCheckout(ctx, h)
 
 	if err := checkIdentity(ctx, h, line); err != nil {
 		return err

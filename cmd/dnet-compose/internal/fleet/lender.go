@@ -45,14 +45,10 @@ func (l memberList) contradicts(claim memberList) bool {
 	return l.hasQuorum() && claim.find(l.host) != nil
 }
 
-// borrowDaemon chooses the fleet's daemon: that of the host which deploys in place, or else that of an administrator host. Unless
-// isNeeded is set, the lack of a suitable host is no error, and each request to f.Daemon fails instead.
+// borrowDaemon makes the daemon of an administrator host the fleet's. Unless isNeeded is set, the lack of a suitable host is no
+// error, and each request to f.Daemon fails instead.
 func (f *Fleet) borrowDaemon(ctx context.Context, isNeeded bool) error {
-	if f.DaemonID != "" { // an earlier survey has chosen
-		return nil
-	}
-	if f.isInPlace && f.own.ID != "" {
-		f.Daemon, f.DaemonID = f.own.Link.Daemon, f.own.ID
+	if f.DaemonID != "" { // this host deploys in place, or an earlier survey has chosen
 		return nil
 	}
 

@@ -12,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/httpapi"
 )
 
 // This file decides which part the machine of the command plays. Usually it only reads the checkout, and is a host like any
@@ -31,53 +32,74 @@ func newOwnHost(config Config) *Host {
 	return &Host{Facts: survey.Facts{Name: "this host", Unlisted: true}, Link: link{Agent: config.Local, Daemon: daemon}}
 }
 
-// identifyOwnHost reads the identity of this machine's daemon, if the checkout may be the project's directory on a host.
-func (f *Fleet) identifyOwnHost(ctx context.Context, needsDaemon bool) error {
-	if !f.IsInDirectory || f.own.ID != "" {
+// joinOwnHost makes this machine take part in the command. If its daemon is down, that is an error only with needsDaemon.
+func (f *Fleet) joinOwnHost(ctx context.Context, needsDaemon bool) error {
+	if f.own.ID != "" { // an earlier survey has done that
 		return nil
 	}
-
-	isRequired := needsDaemon && f.isInPlace
-	if isRequired && !f.Daemon.Local() {
+	if needsDaemon && !f.Daemon.Local() {
 		return project.Invalidf("the daemon must be this host's; run the command on a host of the cluster, without --host and DNET_HOST")
 	}
 
-	info, err := readDaemonInfo(ctx, f.own.Link.Daemon, isRequired)
+	info, err := f.describeDaemon(ctx, f.own.Link.Daemon, needsDaemon)
 	if err != nil {
 		return fmt.Errorf("%w\nto deploy from a machine outside the cluster, add a line such as this to %s:\n%s",
 			err, f.hostsFile, project.DirectoryLine("NAME"))
 	}
 	f.own.setInfo(info)
 
+	f.standing = []*Host{f.own}
+	f.Daemon, f.DaemonID, f.DaemonAddress = f.own.Link.Daemon, f.own.ID, ""
+	f.MachineID = func() string { return f.own.ID }
+
 	return checkRelease(f.own.Name, info.Version)
 }
 
-// recognizeCheckout sets HasCheckout for a connected host. It goes by the daemon's ID too, because a line may reach this machine
-// over SSH, and the checkout must not be taken for a copy then.
-func (f *Fleet) recognizeCheckout(h *Host) {
-	isThisMachine := h.SSH == nil || (h.ID != "" && h.ID == f.own.ID)
-	h.HasCheckout = isThisMachine && f.IsInDirectory
+// recognizeCheckout finds out whether the checkout is the project's directory on a connected host.
+func (f *Fleet) recognizeCheckout(ctx context.Context, h *Host) {
+	h.HasCheckout = f.IsInDirectory && f.isThisMachine(ctx, h)
 
-	if isThisMachine && f.isInPlace { // the state of this host is that of the user, and not of the login
-		h.SSH = nil
-		h.Link.Agent = f.own.Link.Agent
-		h.Link.Daemon = f.own.Link.Daemon
+	for _, own := range f.standing {
+		if h.ID != "" && h.ID == own.ID { // the state of this host is that of the user, and not of a login that leads back here
+			h.SSH = nil
+			h.Link.Agent = own.Link.Agent
+			h.Link.Daemon = own.Link.Daemon
+		}
 	}
 }
 
-// listOwnHost returns this machine if it takes part in every command, and otherwise nothing.
-func (f *Fleet) listOwnHost() []*Host {
-	if f.isInPlace {
-		return []*Host{f.own}
+// isThisMachine goes by the daemon's ID too, because a line may reach this machine over SSH.
+func (f *Fleet) isThisMachine(ctx context.Context, h *Host) bool {
+	const isRequired = false
+	own, _ := f.describeDaemon(ctx, f.own.Link.Daemon, isRequired) // only a required daemon causes an error
+
+	return h.SSH == nil || (h.ID != "" && h.ID == own.ControllerID)
+}
+
+// describeDaemon is readDaemonInfo, but waits only once for this machine's daemon if that is not required.
+func (f *Fleet) describeDaemon(ctx context.Context, daemon *client.Client, isRequired bool) (httpapi.Info, error) {
+	if daemon != f.own.Link.Daemon {
+		return readDaemonInfo(ctx, daemon, isRequired)
 	}
 
-	return nil
+	f.ownInfoMu.Lock()
+	defer f.ownInfoMu.Unlock()
+
+	if f.ownInfo == nil || (isRequired && f.ownInfo.ControllerID == "") {
+		info, err := readDaemonInfo(ctx, daemon, isRequired)
+		if err != nil {
+			return info, err
+		}
+		f.ownInfo = &info
+	}
+
+	return *f.ownInfo, nil
 }
 
 // ListAgents returns one host for each machine that takes part in the command. It may lack Docker.
 func (f *Fleet) ListAgents() []*Host {
 	var hosts []*Host
-	for _, h := range slices.Concat(f.Hosts, f.listOwnHost()) {
+	for _, h := range slices.Concat(f.Hosts, f.standing) {
 		isSameMachine := func(other *Host) bool { return other.Link.Agent == h.Link.Agent || (h.ID != "" && other.ID == h.ID) }
 		if !slices.ContainsFunc(hosts, isSameMachine) {
 			hosts = append(hosts, h)
@@ -91,9 +113,6 @@ func (f *Fleet) ListAgents() []*Host {
 func (f *Fleet) CheckoutID() string {
 	if name := os.Getenv(EnvCheckout); name != "" {
 		return "name " + name
-	}
-	if f.isInPlace {
-		return f.own.ID
 	}
 
 	return f.MachineID()

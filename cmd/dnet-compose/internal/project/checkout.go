@@ -66,10 +66,6 @@ func (f *hostsFile) setDirectory(text, projectName string) error {
 // Directory returns the project's directory on the hosts.
 func (p *Project) Directory() string { return p.Model.WorkingDir }
 
-// ClaimsDirectory reports whether compose.hosts names the project's directory, which then belongs to no other project. A directory
-// that only has the path of the checkout may serve several names.
-func (p *Project) ClaimsDirectory() bool { return p.HostDirectory != "" }
-
 // HasFiles reports whether the command has the project's files.
 func (p *Project) HasFiles() bool { return p.Checkout.Directory != "" }
 

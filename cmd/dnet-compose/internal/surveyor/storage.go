@@ -7,6 +7,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -42,21 +43,24 @@ func (s *surveyor) readStorage(ctx context.Context) error {
 			record.MarkReverted(stamp, func(service string) bool { return h.HasContainerOn(s.project, service) })
 		}
 	}
-	s.readLocalMarks()
 
-	return nil
+	return s.readLocalMarks(ctx)
 }
 
-// readLocalMarks finds the superseded copies among this machine's own writable paths.
-func (s *surveyor) readLocalMarks() {
-	s.found.LocalMarks = map[string]*datamove.Mark{}
-
-	for _, path := range s.project.WritablePaths() {
-		if local := s.found.FindCheckoutHost(); local != nil {
-			s.found.LocalMarks[path] = local.Storage.Places[path].Mark
-		} else if s.project.HasFiles() { // a checkout may be a former project directory
-			own := s.project.LocalPath(path)
-			s.found.LocalMarks[path] = datamove.Inspect([]string{own})[own].Mark
-		}
+// readLocalMarks finds the superseded copies among the checkout's writable paths. Any checkout may be a former directory of the project.
+func (s *surveyor) readLocalMarks(ctx context.Context) error {
+	paths := s.project.WritablePaths()
+	if len(paths) == 0 || !s.project.HasFiles() {
+		return nil
 	}
+
+	query := agent.StorageQuery{Project: s.project.Name, Paths: lists.Map(paths, s.project.LocalPath)}
+	storage, err := s.fleet.Files.InspectStorage(ctx, query)
+
+	s.found.LocalMarks = map[string]*datamove.Mark{}
+	for i, path := range paths {
+		s.found.LocalMarks[path] = storage.Places[query.Paths[i]].Mark
+	}
+
+	return err
 }

@@ -70,7 +70,7 @@ type Selection struct {
 	Files  []string `json:"files"`
 	// EnvFiles is empty for the default .env.
 	EnvFiles []string `json:"env_files,omitempty"`
-	// AreFound is true if the checkout was a host's own directory, and no flag or exported variable has named the Files.
+	// AreFound is true if no flag or exported variable has named the Files.
 	AreFound bool `json:"found,omitempty"`
 }
 
