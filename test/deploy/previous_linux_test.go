@@ -92,16 +92,18 @@ func TestTakeOverFromPrevious(t *testing.T) {
 // TestUpgradeOfAHostsCheckout has the previous release deploy a project from a host, as root or as a user without sudo. The first
 // up after the upgrade must change neither a container nor a file, and ask nothing.
 func TestUpgradeOfAHostsCheckout(t *testing.T) {
-	for name, login := range map[string]string{"root": "", "user": asLogin} {
-		t.Run(name, func(t *testing.T) { upgradeHostsCheckout(t, login) })
-	}
+	const directory = "project: directory /var/lib/my projects/in-place"
+
+	t.Run("root", func(t *testing.T) { upgradeHostsCheckout(t, "", "host1") })
+	t.Run("user", func(t *testing.T) { upgradeHostsCheckout(t, asLogin, "host1") })
+	t.Run("ssh", func(t *testing.T) { upgradeHostsCheckout(t, "HOME=/var/lib/root ", directory+"\nroot@host1") })
 }
 
-// upgradeHostsCheckout runs each dnet compose after the words of login.
-func upgradeHostsCheckout(t *testing.T, login string) {
+// upgradeHostsCheckout runs each dnet compose after the words of login. compose.hosts begins with firstHost.
+func upgradeHostsCheckout(t *testing.T, login, firstHost string) {
 	const (
 		listState = `docker ps --quiet | sort | xargs -r docker inspect --format '{{.Id}} {{.State.StartedAt}}'
-			find '/var/lib/my projects/in-place' /var/lib/outside -type f -printf '%p %i %m %U %T@ %s\n' | sort`
+			find '/var/lib/my projects/in-place' /var/lib/outside -type f ! -name compose.override.yaml -printf '%p %i %m %U %T@ %s\n' | sort`
 		showMotd = "docker exec in-place-web-1 cat /motd"
 	)
 
@@ -116,9 +118,9 @@ func upgradeHostsCheckout(t *testing.T, login string) {
 	image(t, p.fleet[0], "box", "one")
 
 	// Only root can move data, so the user has sudo for that one command.
-	p.place("host1 web uploads db", "root@host2 web")
+	p.place(firstHost+" web uploads db", "root@host2 web")
 	p.run(compose + "up; docker exec in-place-db-1 sh -c 'echo order >/rows/first'; docker exec in-place-uploads-1 sh -c 'echo photo >/data/first'")
-	p.place("host1 web uploads", "root@host2 web db")
+	p.place(firstHost+" web uploads", "root@host2 web db")
 	p.fleet[0].Run(t, "cp /etc/sudoers /run/sudoers; "+allowSudoScript)
 	p.run(compose + "up --move-data db; cat /run/sudoers >/etc/sudoers")
 	p.run(compose + "up; echo second >motd; VERSION=2 " + compose + "up")
@@ -139,7 +141,7 @@ func upgradeHostsCheckout(t *testing.T, login string) {
 		t.Errorf("the hosts had\n%s\nand have\n%s\nafter:\n%s", before, after, out)
 	}
 
-	p.run(compose + "rollback")
+	p.run("grep Generated compose.override.yaml; " + compose + "rollback")
 	p.each(showMotd, "first|first")
 	p.serves("192.0.2.2", 8080, "1 1")
 	p.run("cat motd data/first; "+compose+"exec -T db cat /rows/first /outside/name", "second\nphoto\norder\nhost2")
