@@ -94,13 +94,14 @@ func TestTakeOverFromPrevious(t *testing.T) {
 func TestUpgradeOfAHostsCheckout(t *testing.T) {
 	const directory = "project: directory /var/lib/my projects/in-place"
 
-	t.Run("root", func(t *testing.T) { upgradeHostsCheckout(t, "", "host1") })
-	t.Run("user", func(t *testing.T) { upgradeHostsCheckout(t, asLogin, "host1") })
-	t.Run("ssh", func(t *testing.T) { upgradeHostsCheckout(t, "HOME=/var/lib/root ", directory+"\nroot@host1") })
+	t.Run("root", func(t *testing.T) { upgradeHostsCheckout(t, "host1", "", asLogin) })
+	t.Run("user", func(t *testing.T) { upgradeHostsCheckout(t, "host1", asLogin, "") })
+	t.Run("ssh", func(t *testing.T) { upgradeHostsCheckout(t, directory+"\nroot@host1", "HOME=/var/lib/root ") })
 }
 
-// upgradeHostsCheckout runs each dnet compose after the words of login. compose.hosts begins with firstHost.
-func upgradeHostsCheckout(t *testing.T, login, firstHost string) {
+// upgradeHostsCheckout begins compose.hosts with firstHost, and each dnet compose with the words of login. After the upgrade, the other
+// logins run up too.
+func upgradeHostsCheckout(t *testing.T, firstHost, login string, otherLogins ...string) {
 	const (
 		listState = `docker ps --quiet | sort | xargs -r docker inspect --format '{{.Id}} {{.State.StartedAt}}'
 			find '/var/lib/my projects/in-place' /var/lib/outside -type f ! -name compose.override.yaml -printf '%p %i %m %U %T@ %s\n' | sort`
@@ -134,11 +135,13 @@ func upgradeHostsCheckout(t *testing.T, login, firstHost string) {
 	before := describe()
 
 	upgrade(t, p.fleet...)
-	p.fleet[0].Run(t, allowSocketsScript+`install "$(command -v docker)" `+testhost.ProgramsDir)
+	p.fleet[0].Run(t, allowSocketsScript)
 
-	out := p.run("VERSION=2 "+compose+"up", "changed: none;")
-	if after := describe(); after != before || strings.Contains(out, "warning") {
-		t.Errorf("the hosts had\n%s\nand have\n%s\nafter:\n%s", before, after, out)
+	for _, next := range append([]string{login}, otherLogins...) {
+		out := p.run("VERSION=2 "+next+"dnet compose up", "changed: none;")
+		if after := describe(); after != before || strings.Contains(out, "warning") {
+			t.Errorf("the hosts had\n%s\nand have\n%s\nafter %sdnet compose up:\n%s", before, after, next, out)
+		}
 	}
 
 	p.run("grep Generated compose.override.yaml; " + compose + "rollback")

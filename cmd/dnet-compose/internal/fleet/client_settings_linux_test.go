@@ -50,7 +50,7 @@ func newRemoteHost(t *testing.T, isOutside bool) (System, *Host) {
 		t.Fatal(err)
 	}
 
-	f := &Fleet{own: &Host{}, withdrawer: &withdrawer{}}
+	f := &Fleet{withdrawer: &withdrawer{}}
 	t.Cleanup(f.Close)
 	h := f.newHost("h1")
 	h.Link.Docker = acceptingDocker{}

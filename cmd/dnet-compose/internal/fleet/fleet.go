@@ -40,7 +40,7 @@ type Fleet struct {
 
 	checkout project.Checkout
 	// own is this machine, with only its agent and its daemon. standing has that host once it has begun to deploy in place.
-	own      *Host
+	own      Host
 	standing []*Host
 	// ownInfo is nil until the daemon of own has been asked.
 	ownInfo   *httpapi.Info

@@ -23,13 +23,13 @@ import (
 const EnvCheckout = "DNET_CHECKOUT"
 
 // newOwnHost returns this machine as a host without Docker.
-func newOwnHost(config Config) *Host {
+func newOwnHost(config Config) Host {
 	daemon := config.Daemon
 	if daemon != nil && !daemon.Local() { // --host or DNET_HOST names another machine's
 		daemon, _ = client.New("") // the default address is valid
 	}
 
-	return &Host{Facts: survey.Facts{Name: "this host", Unlisted: true}, Link: link{Agent: config.Local, Daemon: daemon}}
+	return Host{Facts: survey.Facts{Name: "this host", Unlisted: true}, Link: link{Agent: config.Local, Daemon: daemon}}
 }
 
 // joinOwnHost makes this machine take part in the command. If its daemon is down, that is an error only with needsDaemon.
@@ -48,7 +48,7 @@ func (f *Fleet) joinOwnHost(ctx context.Context, needsDaemon bool) error {
 	}
 	f.own.setInfo(info)
 
-	f.standing = []*Host{f.own}
+	f.standing = []*Host{&f.own}
 	f.Daemon, f.DaemonID, f.DaemonAddress = f.own.Link.Daemon, f.own.ID, ""
 	f.MachineID = func() string { return f.own.ID }
 
@@ -133,7 +133,7 @@ func (f *Fleet) ListReceivers() []*Host {
 // AddUnlistedCheckoutHost adds this machine to the fleet if it deploys in place without a line, because it may still have the
 // project's containers or images. It need not have Docker, so it is left out if read fails.
 func (f *Fleet) AddUnlistedCheckoutHost(ctx context.Context, read func(context.Context, *Host) error) {
-	if !slices.Contains(f.ListAgents(), f.own) {
+	if !slices.Contains(f.ListAgents(), &f.own) {
 		return
 	}
 
