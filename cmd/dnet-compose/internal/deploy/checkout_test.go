@@ -240,6 +240,9 @@ func TestLocalImagesFromLaptop(t *testing.T) {
 		if image := s.Observe("host2").Containers[0].Image; image != "unfinished" {
 			s.t.Errorf("with --local-images, web runs %q", image)
 		}
+		if networks := s.laptop.networks; len(networks) > 0 {
+			s.t.Errorf("the laptop's Docker has got the networks %v", networks)
+		}
 	})
 }
 

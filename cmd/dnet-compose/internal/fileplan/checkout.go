@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 )
 
-// This file has the checks and the printed commands that are for a checkout whose paths and users mean nothing on the hosts.
+// This file has the checks and the printed commands for a relocated checkout, whose paths and users mean nothing on the hosts.
 
 // warnOfCheckoutPaths explains the mounts for which the hosts do not get what a container gets in the checkout.
 func (p *Planner) warnOfCheckoutPaths(service string) {
@@ -87,8 +87,8 @@ func (p *Planner) createDirectoryCommand(h *survey.Facts) string {
 	return withSudo(loginOn(h), lists.CommandLine("mkdir", "-p", "-m", "700", p.project.Directory()))
 }
 
-// copyFromCheckoutCommand is copyCommand for such a checkout. The copies belong to the login, or to root.
-func (p *Planner) copyFromCheckoutCommand(to *survey.Facts, paths []string) string {
+// copyRelocatedCommand is copyCommand for such a checkout. The copies belong to the login, or to root.
+func (p *Planner) copyRelocatedCommand(to *survey.Facts, paths []string) string {
 	var inside, outside []string
 	for _, path := range paths {
 		if name, isInside := mounted.Rebase(path, p.project.Directory(), "."); isInside {

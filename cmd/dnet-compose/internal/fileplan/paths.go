@@ -106,7 +106,7 @@ func (p *Planner) findWriters(h *survey.Facts, paths []string) (services []strin
 // copyCommand returns a shell command that copies local paths to the same place on another host, with their owners.
 func (p *Planner) copyCommand(to *survey.Facts, paths []string) string {
 	if !p.project.Checkout.IsInPlace {
-		return p.copyFromCheckoutCommand(to, paths)
+		return p.copyRelocatedCommand(to, paths)
 	}
 
 	pack := []string{"tar", "--numeric-owner", "-cPf", "-"}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/sshlogin"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -14,30 +13,19 @@ import (
 // OpenDaemonTunnel reaches a host's daemon through the agent, as a deployment does, so sshd need not allow forwarding, and a
 // login may use sudo.
 func OpenDaemonTunnel(ctx context.Context, login sshlogin.Target) (command.Tunnel, error) {
-	operation := "log in to " + login.String()
-
-	// The tunnel outlives ctx, which only bounds the login.
-	tunnel, err := startTunnel(login.Command(context.Background(), agentScript))
-	if err != nil {
-		return command.Tunnel{}, cnm.E(operation, cnm.Unavailable, err)
+	remote, failure := startAgent(ctx, login, agentScript)
+	if failure != nil {
+		return command.Tunnel{}, cnm.E("log in to "+login.String(), cnm.Unavailable, explainMissingAgent(login, failure.exitCode, failure.cause))
 	}
 
-	conn := tunnel.newConn(tunnel.pipes.Stdout)
-	closeConn := func() { _ = conn.Close() } // it cannot fail, and waits for ssh to exit, which sets ProcessState
-
-	remote, err := agent.Connect(ctx, conn)
-	if err != nil {
-		closeConn()
-		cause := PreferPrintedError(err, tunnel.stderr.String())
-		return command.Tunnel{}, cnm.E(operation, cnm.Unavailable, explainMissingAgent(login, tunnel.cmd.ProcessState.ExitCode(), cause))
-	}
-
-	return command.Tunnel{Dial: remote.DialDaemon, Close: closeConn}, nil
+	return command.Tunnel{Dial: remote.DialDaemon, Close: func() { _ = remote.conn.Close() }}, nil // it cannot fail
 }
 
 // explainMissingAgent adds advice to the error of a login that has not started an agent. code is the exit code of ssh.
 func explainMissingAgent(login sshlogin.Target, code int, cause error) error {
 	switch {
+	case code == notStarted:
+		return cause
 	case code == exitSSH || code < 0:
 		return fmt.Errorf("%w; check that the host is up, and that this logs in: %s", cause, shellcmd.Line("ssh", login.Words()...))
 	case code == exitNotFound:

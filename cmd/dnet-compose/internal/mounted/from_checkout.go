@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// privateMode is the mode of a project's directory on the hosts, if its files come from a checkout.
+	// privateMode is the mode of a project's directory on the hosts, if its files come from a relocated checkout.
 	privateMode fs.FileMode = 0o700
 	// umaskBits differ between users who have the same commit. Git does not record them.
 	umaskBits fs.FileMode = 0o022
@@ -23,10 +23,10 @@ func Rebase(path, from, to string) (_ string, isBelow bool) {
 	return filepath.Join(to, relative(from, path)), true
 }
 
-// MarkAsCheckout marks the report as that of a checkout whose path and users mean nothing on the hosts. The directories above
+// MarkAsRelocated marks the report as that of a checkout whose path and users mean nothing on the hosts. The directories above
 // the checkout then have no counterparts. Instead, the project's directory on a host is closed to all but its owner.
-func (r *Report) MarkAsCheckout() {
-	r.isCheckout = true
+func (r *Report) MarkAsRelocated() {
+	r.isRelocated = true
 	r.Ancestors = nil
 
 	maps.DeleteFunc(r.Parents, func(path string, _ Entry) bool { return !Below(path, r.Directory) })
@@ -39,9 +39,9 @@ func (r *Report) MarkAsCheckout() {
 }
 
 // forHost returns the report with the owners and modes that the files of one mount are to have on a host. Only the
-// report of a checkout changes.
+// report of a relocated checkout changes.
 func (r *Report) forHost(host *Report, root string) *Report {
-	if !r.isCheckout {
+	if !r.isRelocated {
 		return r
 	}
 
@@ -101,7 +101,7 @@ func (r *Report) adopt(entry, old Entry) Entry {
 // PrivateFiles returns the files and directories of a mount that other users cannot read on a host once they are
 // copied, by their paths there. It leaves out those inside such a directory. It returns none if the copies keep their owners.
 func PrivateFiles(project, host *Report, root string) map[string]Entry {
-	if !project.isCheckout {
+	if !project.isRelocated {
 		return nil
 	}
 
