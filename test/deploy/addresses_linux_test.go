@@ -23,7 +23,7 @@ func TestAddressesOfHosts(t *testing.T) {
 	refusal := p.fails("echo second >key; dnet compose up", "needs an SSH login")
 	p.each(showKey, "second|first")
 
-	p.place(own, findAdvice(t, refusal, "change its line to:\n"))
+	p.place(own, findAdvice(t, refusal, "change its line to: "))
 	p.run("dnet compose up")
 	p.each(showKey, "second|second")
 }

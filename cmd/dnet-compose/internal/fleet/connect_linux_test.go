@@ -67,7 +67,7 @@ func TestOwnDockerAddress(t *testing.T) {
 
 func TestOtherDockerAddress(t *testing.T) {
 	_, err := connectTo(t, serveMachine(t, "another-machine"))
-	if !errors.Is(err, cnm.Invalid) || !strings.HasSuffix(err.Error(), "\nsecond=ssh://another-machine web db") {
+	if !errors.Is(err, cnm.Invalid) || !strings.HasSuffix(err.Error(), "to: second=ssh://another-machine web db") {
 		t.Errorf("a forwarded socket gives %v", err)
 	}
 }
