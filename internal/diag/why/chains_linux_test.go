@@ -184,3 +184,13 @@ func TestAdviceOpensLittle(t *testing.T) {
 	answers(p.Engine.Key(p.Sandbox), fmt.Sprint(e.Address, ":", portOfHost+1), false)
 	answers(p.LAN.Neighbor, fmt.Sprint(kerneltest.HostIPv4, ":", portOfHost), false)
 }
+
+// Without Docker, only our own chains lead to DOCKER-USER.
+func TestOperatorsChainWithoutDocker(t *testing.T) {
+	lan := kerneltest.NewLan(t)
+	diagtest.Shell(t, lan.Host, "iptables-nft -N DOCKER-USER; iptables-nft -A DOCKER-USER -p tcp -j DROP")
+	p := &diagtest.Host{Machine: diagtest.NewMachine(t, lan.Host, engine.Config{Firewall: "iptables-nft"})}
+	p.Attach(t, p.CreateNetwork(t, engine.Network{Name: "web"}), "web", diagtest.Binding(netstate.TCP, "", diagtest.PortWeb, diagtest.PortPublished))
+
+	wantOutcome(t, p, kerneltest.NeighborIPv4, "host", diagtest.PortPublished, httpapi.OutcomeDropped, `chain "DOCKER-USER"`)
+}

@@ -23,25 +23,27 @@ const (
 
 // The names of our chains, without the instance's prefix.
 const (
-	chainRaw      = "RAW"       // raw: keeps containers from the host's loopback
-	chainForward  = "FWD"       // filter: entry point for forwarded packets
-	chainKeep     = "KEEP"      // filter: blocks traffic that must not leave or re-enter its bridge
-	chainConfined = "CONFINED"  // filter: drops traffic from bridges with a netstate.Confine rule, unless it is allowed
-	chainInbound  = "IN"        // filter: dispatches by bridge to its inbound policy's chain
-	chainOutbound = "OUTBOUND"  // filter: bridges that allow outbound traffic
-	chainAllow    = "ALLOW"     // filter: allowed pairs of links
-	chainOpen     = "OPEN"      // filter: open container ports
-	chainUnknown  = "UNKNOWN"   // filter: container packets that belong to no tracked connection
-	chainReset    = "RESET"     // filter: the host's replies to packets of unknown connections
-	chainPre      = "PRE"       // nat: packets from outside
-	chainOut      = "OUT"       // nat: packets that the host sends
-	chainPublish  = "PUB"       // nat: published ports
-	chainAddress  = "PUB-ONE"   // nat: ports published on one host address
-	chainAny      = "PUB-ANY"   // nat: ports published on all addresses
-	chainRange    = "PUB-RANGE" // nat: published port ranges
-	chainPost     = "POST"      // nat: outgoing packets
-	chainHome     = "HOME"      // nat: hairpin packets that return to their own bridge
-	chainSource   = "SRC"       // nat: subnets that are masqueraded or SNATed
+	chainRaw       = "RAW"       // raw: keeps containers from the host's loopback
+	chainForward   = "FWD"       // filter: entry point for forwarded packets
+	chainOwn       = "OWN"       // filter: selects the packets that we send through DOCKER-USER
+	chainOperators = "USER"      // filter: jumps to DOCKER-USER, if that exists
+	chainKeep      = "KEEP"      // filter: blocks traffic that must not leave or re-enter its bridge
+	chainConfined  = "CONFINED"  // filter: drops traffic from bridges with a netstate.Confine rule, unless it is allowed
+	chainInbound   = "IN"        // filter: dispatches by bridge to its inbound policy's chain
+	chainOutbound  = "OUTBOUND"  // filter: bridges that allow outbound traffic
+	chainAllow     = "ALLOW"     // filter: allowed pairs of links
+	chainOpen      = "OPEN"      // filter: open container ports
+	chainUnknown   = "UNKNOWN"   // filter: container packets that belong to no tracked connection
+	chainReset     = "RESET"     // filter: the host's replies to packets of unknown connections
+	chainPre       = "PRE"       // nat: packets from outside
+	chainOut       = "OUT"       // nat: packets that the host sends
+	chainPublish   = "PUB"       // nat: published ports
+	chainAddress   = "PUB-ONE"   // nat: ports published on one host address
+	chainAny       = "PUB-ANY"   // nat: ports published on all addresses
+	chainRange     = "PUB-RANGE" // nat: published port ranges
+	chainPost      = "POST"      // nat: outgoing packets
+	chainHome      = "HOME"      // nat: hairpin packets that return to their own bridge
+	chainSource    = "SRC"       // nat: subnets that are masqueraded or SNATed
 )
 
 // chainUser is the chain for operators' own rules, under the name that Docker gives it.
@@ -164,7 +166,7 @@ func (f family) chains(table string) []string {
 	case tableRaw:
 		return []string{chainRaw}
 	case tableFilter:
-		chains := []string{chainForward, chainKeep, chainConfined, chainInbound, chainOutbound, chainAllow, chainOpen, chainUnknown, chainReset}
+		chains := []string{chainOwn, chainOperators, chainForward, chainKeep, chainConfined, chainInbound, chainOutbound, chainAllow, chainOpen, chainUnknown, chainReset}
 		for _, p := range policies() {
 			chains = append(chains, policyChain(p))
 		}
@@ -177,7 +179,7 @@ func (f family) chains(table string) []string {
 }
 
 // jumps returns, in order, the rules that jump from a table's built-in chains to our chains. If operators is true, it
-// includes the jump to DOCKER-USER, the chain for operators' own rules.
+// includes the jump that leads to DOCKER-USER, the chain for operators' own rules.
 func (f family) jumps(table string, operators bool) []rule {
 	switch table {
 	case tableRaw:
@@ -185,7 +187,7 @@ func (f family) jumps(table string, operators bool) []rule {
 	case tableFilter:
 		jumps := []rule{to(tableFilter, builtinForward, "", chainForward).first(), to(tableFilter, builtinOutput, "", chainReset).first()}
 		if operators {
-			jumps = slices.Insert(jumps, 0, does(tableFilter, builtinForward, "", chainUser).first())
+			jumps = slices.Insert(jumps, 0, to(tableFilter, builtinForward, "", chainOwn).first())
 		}
 		return jumps
 	default:

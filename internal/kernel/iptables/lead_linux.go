@@ -46,16 +46,19 @@ func dockerBridges(lines []line) (out []string) {
 }
 
 // lead returns the iptables-restore script that inserts our jumps ahead of Docker's rules in FORWARD, for each of
-// Docker's bridges. It returns "" if they are up to date.
+// Docker's bridges, and updates the rules of passOnce. It returns "" if all are up to date.
 func (o Options) lead(f family, saved string) string {
 	chains, lines := parseSave(saved)
+	s := newScript(o, f)
+	s.passOnce(chains, lines)
+
 	own := chainID{tableFilter, o.prefix() + chainLead}
 	var led []string
 	var old []line
 	found, overtaken, displaced := false, false, false
 	for _, l := range lines {
 		switch {
-		case l.chain == own.chain && l.target != chainUser:
+		case l.chain == own.chain && l.target != o.prefix()+chainOwn:
 			led = append(led, l.linkAfter("-i"))
 		case chainID{l.table, l.chain} != chainID{tableFilter, builtinForward}:
 		case l.comment == o.leadComment():
@@ -71,9 +74,8 @@ func (o Options) lead(f family, saved string) string {
 		bridges = dockerBridges(lines)
 	}
 	if !displaced && slices.Equal(bridges, led) && len(old) == min(len(bridges), 1) {
-		return ""
+		return s.String()
 	}
-	s := newScript(o, f)
 	s.empty(own)
 	for _, l := range old {
 		s.add(tableFilter, "-D", l.spec)
@@ -92,7 +94,7 @@ func (s *script) lead(bridges []string, operators bool) {
 	comment := s.options.leadComment()
 	for _, bridge := range bridges {
 		if operators {
-			s.put(does(tableFilter, chainLead, "-i "+bridge, chainUser), comment)
+			s.put(to(tableFilter, chainLead, "-i "+bridge, chainOwn), comment)
 		}
 		s.put(to(tableFilter, chainLead, "-i "+bridge, chainInbound), comment)
 	}

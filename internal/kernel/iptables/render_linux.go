@@ -32,7 +32,11 @@ func (f family) concerns(i netstate.Intent) bool {
 func (f family) rules(i netstate.Intent) []rule {
 	switch i.Kind {
 	case netstate.Inbound:
-		rules := []rule{to(tableFilter, chainInbound, "-o "+i.Link, policyChain(i.Policy)).asGoto()}
+		rules := []rule{
+			to(tableFilter, chainOwn, "-i "+i.Link, chainOperators).asGoto(),
+			to(tableFilter, chainOwn, "-o "+i.Link, chainOperators).asGoto(),
+			to(tableFilter, chainInbound, "-o "+i.Link, policyChain(i.Policy)).asGoto(),
+		}
 		if i.Policy != netstate.Nothing {
 			rules = append(rules, does(tableFilter, chainOutbound, "-i "+i.Link, "ACCEPT"))
 		}

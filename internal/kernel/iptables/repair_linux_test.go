@@ -161,7 +161,7 @@ func (s *scratch) forward() []string {
 func TestOperatorsComeFirst(t *testing.T) {
 	each(t, func(t *testing.T, variant string) {
 		s := newScratch(t, variant)
-		ours, user := prefix+"FWD", "DOCKER-USER"
+		ours, user := prefix+"FWD", prefix+"OWN"
 		expect := func(what string, want ...string) {
 			t.Helper()
 			if diff := cmp.Diff(want, s.forward()); diff != "" {
@@ -197,9 +197,9 @@ func TestOperatorsComeFirst(t *testing.T) {
 			t.Errorf("in force, although the operators come last: %q", got)
 		}
 		s.apply(add)
-		expect("too late", user, ours, "ACCEPT", user, user, ours)
+		expect("too late", user, ours, "ACCEPT", "DOCKER-USER", user, ours)
 		// Gone, with what leads there.
-		s.run("iptables -F FORWARD", "iptables -F DOCKER-USER", "iptables -X DOCKER-USER")
+		s.run("iptables -F FORWARD", "iptables -F "+prefix+"USER", "iptables -F DOCKER-USER", "iptables -X DOCKER-USER")
 		if got := s.observed(); slices.Contains(got, "network/1 loopback br-1") {
 			t.Errorf("in force, although nothing leads there: %q", got)
 		}

@@ -126,9 +126,9 @@ func (s *script) clear(st *state, keep map[chainID]bool) {
 			s.add(p.table, "-X", p.chain)
 		}
 	}
-	operators := st.operators
+	operators, dockerJumps := st.operators, st.dockerJumps
 	*st = *newState()
-	st.operators = operators
+	st.operators, st.dockerJumps = operators, dockerJumps
 }
 
 // build creates all our chains with their static rules.
@@ -141,8 +141,11 @@ func (s *script) build(st *state) {
 	}
 	s.clear(st, chains)
 	st.chains, st.whole = chains, true
-	for _, r := range s.options.static(s.family) {
+	for _, r := range append(s.options.static(s.family), operatorRules(st.operators)...) {
 		s.put(r, s.static)
+	}
+	if !st.dockerJumps {
+		s.put(selectAll(), s.options.onceComment())
 	}
 	for _, table := range s.family.tables() {
 		// Insert in reverse order, since each insertion goes to the top.
@@ -196,6 +199,9 @@ func (s *script) rewrite(p chainID, st *state) {
 	}
 	for _, r := range s.options.static(s.family) {
 		put(r, s.static)
+	}
+	if !st.dockerJumps {
+		put(selectAll(), s.options.onceComment())
 	}
 	for _, e := range slices.SortedFunc(maps.Keys(st.present), entry.compare) {
 		for _, r := range s.family.rules(e.intent) {

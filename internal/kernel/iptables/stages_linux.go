@@ -41,6 +41,7 @@ func policyChain(policy netstate.Policy) string {
 // none of our bridges fall through.
 func (o Options) filtering(f family) []rule {
 	rules := []rule{
+		to(tableFilter, chainOwn, matchService(), chainOperators).asGoto(),
 		to(tableFilter, chainForward, "", chainKeep),
 		to(tableFilter, chainForward, matchInvalid, chainUnknown),
 		to(tableFilter, chainForward, "", chainInbound),

@@ -23,8 +23,8 @@ type state struct {
 	jumps []line
 	// chains is the set of our chains that exist in the kernel.
 	chains map[chainID]bool
-	// operators is set if the DOCKER-USER chain exists.
-	operators bool
+	// operators is set if the DOCKER-USER chain exists, and dockerJumps if another program sends all forwarded packets there.
+	operators, dockerJumps bool
 }
 
 type claimed struct {
@@ -99,6 +99,7 @@ func (o Options) read(f family, text string) *state {
 		}
 	}
 	s.operators = chains[chainID{tableFilter, chainUser}]
+	s.dockerJumps = slices.ContainsFunc(lines, line.isDockersJump)
 	fixed := make(map[chainID][]string)
 	found := make(map[entry][]line)
 	for _, l := range lines {
@@ -143,7 +144,7 @@ func (o Options) whole(f family, s *state, fixed map[chainID][]string) bool {
 			add(r)
 		}
 	}
-	for _, r := range o.static(f) {
+	for _, r := range append(o.static(f), operatorRules(s.operators)...) {
 		add(r)
 	}
 	if len(want) != len(fixed) {

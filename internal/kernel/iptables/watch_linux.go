@@ -52,7 +52,9 @@ func (o Options) concerned(m nftevents.Message) bool {
 		leads := slices.ContainsFunc(f.jumps(table(m), true), func(r rule) bool { return r.chain == name })
 		// Docker deletes rules of its own from PREROUTING and POSTROUTING whenever a container stops.
 		lostJump := leads && m.Kind == unix.NFT_MSG_DELRULE && (name == builtinForward || m.Mentions(o.prefix()))
-		return strings.HasPrefix(name, o.prefix()) || lostJump || name == chainDockerBridge
+		isDockersJump := name == builtinForward && m.Mentions(chainUser)
+		namesBridges := slices.Contains([]string{chainDockerBridge, "DOCKER-INTERNAL", "DOCKER-ISOLATION-STAGE-1"}, name)
+		return strings.HasPrefix(name, o.prefix()) || lostJump || isDockersJump || namesBridges
 	}
 	return false
 }

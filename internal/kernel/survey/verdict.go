@@ -208,13 +208,20 @@ func (e *evaluation) run(c Chain) Verdict {
 	return v
 }
 
-// ownChains is the name prefix of our iptables chains, and ownForward the suffix of the one for forwarded packets.
-const ownChains, ownForward = "LN-", ".FWD"
+// userChain is the iptables chain for operators' own rules.
+const userChain = "DOCKER-USER"
+
+// ownChains is the name prefix of our iptables chains. ownForward is the suffix of the one for forwarded packets, and
+// ownSelector that of the one which leads to DOCKER-USER.
+const ownChains, ownForward, ownSelector = "LN-", ".FWD", ".OWN"
 
 func (e *evaluation) chain(name string) (out Verdict) {
 	if p := e.packet; p.traced && strings.HasPrefix(name, ownChains) { // skip our chains; the caller evaluates them from the configuration
 		if strings.HasSuffix(name, ownForward) && (p.Managed || p.Service) {
 			return Accepted
+		}
+		if strings.HasSuffix(name, ownSelector) {
+			return e.chain(userChain)
 		}
 		return returned
 	}
