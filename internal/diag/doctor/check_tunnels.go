@@ -43,7 +43,7 @@ func (x *examination) checkTunnels() (out []complaint) {
 		case c.Trip == 0: // no ping was answered
 			found := wrong(x.silenceAdvice(c), "in network %q no container of %s answers (%d pinged, such as %s)", c.Network.Name, host, len(c.Asked), c.Asked[0])
 			if c.Cause.What != "" {
-				found.message, found.fix = found.message+"; "+c.Cause.What, c.Cause.Fix
+				found.message += "; " + c.Cause.What
 			}
 			if x.isOff(x.cluster.Peer(c.Node)) {
 				found = x.symptom(found) // only a note while quorum is lost, which has its own finding
@@ -73,8 +73,8 @@ func (x *examination) silenceAdvice(c diag.PingTest) string {
 			return found.fix
 		}
 	}
-	return x.tunnelAdvice("no check on this host has shown a cause; follow a ping through both hosts: " +
-		shellcmd.Line("dnet why", c.Sender.Called(), c.Asked[0].String()))
+	trace := shellcmd.Line("dnet why", c.Sender.Called(), c.Asked[0].String())
+	return cmp.Or(c.Cause.Fix, x.tunnelAdvice("no check on this host has shown a cause; follow a ping through both hosts: "+trace))
 }
 
 // explainLostPings sets the Cause of each ping test that got no reply.
