@@ -28,11 +28,11 @@ type Obstacle struct {
 }
 
 // CheckTunnelEnd returns the link, route or firewall rule of this host that blocks the tunnel to another host. The tunnel
-// is that of network n or, if n is nil, the one whose probes get no answer.
+// is that of network n or, if n is nil, the one whose probes get no answer, or else the encrypted one if it is in use.
 func (s *Scene) CheckTunnelEnd(e engine.Inside, hostID string, n *cnm.Network) Obstacle {
 	state := ClusterStateOf(e)
 	p := state.Peer(hostID) // of an unknown host, only the links are checked
-	encrypted := p.Encrypted == liveness.Down
+	encrypted := p.Encrypted == liveness.Down || (p.Encrypted == liveness.Up && p.Plain != liveness.Down)
 	if n != nil {
 		encrypted = e.Plan(n).Encrypted
 	}
@@ -112,16 +112,13 @@ func (s *Scene) checkPathTo(e engine.Inside, address netip.Addr, port uint16) Ob
 	return Obstacle{}
 }
 
-// ReportTunnelEnd checks this host's end of the tunnel to a host that asks. The tunnel is that of the given overlay network,
-// or else the one that is down. The result is nil if nothing was checked.
+// ReportTunnelEnd checks this host's end of the tunnel to a host that asks. networkID may be empty. The result is nil if
+// nothing was checked. It counts only if the tunnel is silent: a stateful firewall may drop a first packet, and still pass replies.
 func (o Options) ReportTunnelEnd(ctx context.Context, asker, networkID string) *Obstacle {
 	e := o.Engine.Inside()
 	n := e.View().Network(networkID)
 	if n != nil && n.TunnelID == 0 {
 		n = nil
-	}
-	if state := ClusterStateOf(e); n == nil && !state.Peer(asker).Down() {
-		return nil
 	}
 
 	machine, err := o.SurveyPath(ctx)

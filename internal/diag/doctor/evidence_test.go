@@ -70,6 +70,10 @@ func TestCauseComesFirst(t *testing.T) {
 			x.cluster.Peers[0].DownSince = time.Now().Add(-time.Minute)
 			x.cluster.loneEncrypted = true
 		}, `peers: host "rack2" has no tunnel yet`, "create the networks again"},
+		"the other end of a tunnel": {func(x *examination) {
+			silence(x)
+			x.cluster.inquiries["rack2"] = inquiry{faultReport: faultReport{Checked: true, TunnelEnd: &diag.Obstacle{What: "a link is missing"}}}
+		}, `peer-faults: host "rack2" reports: a link is missing`, ""},
 		"a stopped daemon": {func(x *examination) { x.cluster.inquiries["rack2"] = inquiry{asked: true} }, `peers: the daemon of host "rack2" did not answer`, "no report from rack2"},
 		"another host's disk": {func(x *examination) {
 			x.cluster.inquiries["rack2"] = inquiry{faultReport: faultReport{Checked: true, Faults: []string{"its disk\x1b fails"}}}

@@ -47,6 +47,8 @@ type faultReport struct {
 	Faults  []string `json:"faults,omitempty"`
 	// Routed is true if the host has an IPv4 default route.
 	Routed bool `json:"routed,omitempty"`
+	// TunnelEnd is the result of checking the host's end of the tunnel to the asker, or nil.
+	TunnelEnd *diag.Obstacle `json:"tunnel_end,omitempty"`
 	// HasNameServer is true if the host's resolv.conf names one.
 	HasNameServer bool `json:"has_name_server,omitempty"`
 	// Lacks names the cluster networks that the host cannot use.
@@ -97,9 +99,7 @@ func (r *reporter) report(ctx context.Context, asker string, _ bool) faultReport
 	servers, _ := r.NameServers()                                                             // after an error, there are none
 	out.Now, out.Routed, out.HasNameServer = time.Now(), r.RoutesAnywhere(), len(servers) > 0 // the asker compares these with its own
 	if len(out.Faults) == 0 {
-		if end := r.ReportTunnelEnd(ctx, asker, ""); end != nil && end.What != "" {
-			out.Faults = []string{end.What}
-		}
+		out.TunnelEnd = r.ReportTunnelEnd(ctx, asker, "")
 	}
 	return out
 }
@@ -271,6 +271,9 @@ func (x *examination) memberOn(p agent.Peer) *membership.MemberHealth {
 // faultsOf returns the known causes of trouble with another host.
 func (x *examination) faultsOf(p agent.Peer) (out []complaint) {
 	name, found, member := diag.Plain(p.Name), x.cluster.inquiries[p.ID], x.memberOn(p)
+	if p.Down() && found.TunnelEnd != nil && found.TunnelEnd.What != "" {
+		found.Faults = []string{found.TunnelEnd.What}
+	}
 	for _, fault := range found.Faults {
 		out = append(out, warn(diag.DoctorThere, "host %q reports: %s", name, diag.Plain(fault)))
 	}

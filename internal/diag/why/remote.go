@@ -111,7 +111,7 @@ func (rc *remoteCheck) applyTunnelTests(reply hostReply, probeIsAnswered, pingsA
 		rc.trace.doubt(betweenHosts, "no container that was pinged answers, although its host does", adviceDoctorOnBoth)
 		return
 	case reply.report == nil:
-		rc.trace.drop(betweenHosts, "no answer from the container, or from its host's daemon", "check that the host is running: dnet cluster ls")
+		rc.trace.drop(betweenHosts, "no answer: neither from the container, nor from its host's daemon", "check that the host is running: dnet cluster ls")
 	default:
 		for _, problem := range reply.reach.Problems {
 			rc.trace.drop(betweenHosts, problem.Message, problem.Fix)
