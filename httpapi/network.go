@@ -52,6 +52,28 @@ type Network struct {
 	HostAccess bool `json:"host_access,omitempty"`
 	// Superseded lists the containers that run on old copies of their data.
 	Superseded []Supersession `json:"superseded,omitempty"`
+	// Names lists the names of Compose services in an overlay network, sorted by name.
+	Names []NameClaim `json:"names,omitempty"`
+}
+
+// NameClaim lists the Compose projects that have a service of one name in a network.
+type NameClaim struct {
+	// Name is the service's name, in lower case.
+	Name string `json:"name"`
+	// Projects begins with the project that owns the name. The services of the others answer to PROJECT-NAME.
+	Projects []string `json:"projects"`
+}
+
+// NamesUpdate is the body of POST /networks/{network}/names. It changes one project's claims, all or none.
+type NamesUpdate struct {
+	// Project is the name of the Compose project.
+	Project string `json:"project"`
+	// Claim lists names of its services. It becomes the owner of those that no other project has.
+	Claim []string `json:"claim,omitempty"`
+	// Assign lists names that it has claimed, and takes over from their owners.
+	Assign []string `json:"assign,omitempty"`
+	// Release lists names that it has claimed, and gives up.
+	Release []string `json:"release,omitempty"`
 }
 
 // Supersession selects containers that run on a superseded copy of their data. They get no DNS name and no service traffic.

@@ -209,7 +209,7 @@ func (r *Records) directoryCache(networkID string) *directoryCache {
 }
 
 // changedElsewhere iterates over the IDs of the remote endpoints that have changed, whose host has gone down or come up,
-// or which a changed supersession may select.
+// or which a changed supersession or name claim may select.
 func changedElsewhere(p Pair[RemoteEndpoints]) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for id := range ChangedRemotes(p) {
@@ -220,7 +220,7 @@ func changedElsewhere(p Pair[RemoteEndpoints]) iter.Seq[string] {
 		if p.Was == nil || p.Is == nil || !HostsChanged(p) {
 			return
 		}
-		changesAll := !SameSupersessions(p.Was.Superseded, p.Is.Superseded)
+		changesAll := changesNaming(p)
 		for id, r := range p.Is.Endpoints.All() {
 			hostChanged := p.Was.Down[r.Node] != p.Is.Down[r.Node] || p.Was.Lost[r.Node] != p.Is.Lost[r.Node]
 			if (changesAll || hostChanged) && !yield(id) {
@@ -246,6 +246,14 @@ func named(v *View, networkID, id string, remote *RemoteEndpoints) *Named {
 		ID: id, Host: r.Node, Names: r.Names, Addresses: r.Addresses, Service: r.Service, ServiceOptions: r.ServiceOptions, Withheld: r.Withheld, Ended: r.Ended,
 		Down: !r.Service && remote.Down[r.Node], Lost: !r.Service && remote.Lost[r.Node], Listing: r.Listing, NotListening: r.NotListening,
 		Implied: r.Implied, Reservations: r.Reservations,
+	}
+	if member := ProjectMemberOf(r.Labels, remote.NetworkName); !r.Service && member.Project != "" {
+		var publishedService string
+		if r.Publishes() {
+			publishedService = r.MemberOf
+		}
+		one.Project = member.Project
+		one.applyClaims(member, remote.NameClaims, publishedService)
 	}
 	if r.DNSRR && slices.Contains(one.AllNames(), r.MemberOf) {
 		one.DNSRRFor = r.MemberOf

@@ -96,7 +96,7 @@ func (v *View) drainEnded(ep *Endpoint) bool {
 // endpoint records are unchanged. The list is set when the change is committed. The possible causes are:
 //   - a health check result, or a report from the container runtime;
 //   - the end of connection draining;
-//   - a change of the network's supersessions;
+//   - a change of the network's supersessions or name claims;
 //   - the creation or deletion of a service, or a change of its health check.
 func (c *Change) Backends() []*Endpoint { return c.backends }
 
@@ -195,7 +195,8 @@ func checksOf(r *RemoteEndpoint) map[string]string {
 	return out
 }
 
-// markReadinessChanges marks the endpoints whose container has another readiness, or whose network has other superseded data.
+// markReadinessChanges marks the endpoints whose container has another readiness, or whose network has other superseded data
+// or name claims.
 func (r *Records) markReadinessChanges(c *Change, changes backendChanges) {
 	for _, p := range c.Sandboxes {
 		if p.Was != nil && p.Is != nil && !p.Was.Runtime.sameReadiness(&p.Is.Runtime) {
@@ -205,7 +206,7 @@ func (r *Records) markReadinessChanges(c *Change, changes backendChanges) {
 		}
 	}
 	for _, p := range c.Networks {
-		if !ChangesSupersessions(p) {
+		if !ChangesSupersessions(p) && !ChangesNameClaims(p) {
 			continue
 		}
 		for _, ep := range r.of[p.Is.ID] {

@@ -13,6 +13,8 @@ const (
 	hostAccessEntry = "/host-access"
 	// supersededEntry stands for Network.Superseded in the same way.
 	supersededEntry = "/superseded"
+	// nameClaimsEntry stands for Network.NameClaims.
+	nameClaimsEntry = "/names"
 	// maxDeletedPolicies is the number of deleted policies that a PolicyHistory remembers.
 	maxDeletedPolicies = 50
 )
@@ -78,6 +80,9 @@ func RecordPolicyChanges(previous, draft *Network, now time.Time) {
 	if !SameSupersessions(previous.Superseded, draft.Superseded) {
 		markChanged(supersededEntry)
 	}
+	if !previous.NameClaims.Equal(draft.NameClaims) {
+		markChanged(nameClaimsEntry)
+	}
 
 	draft.PolicyHistory = previous.PolicyHistory.withChanges(changes, draft)
 }
@@ -90,7 +95,7 @@ func (h PolicyHistory) withChanges(changes map[string]int64, n *Network) PolicyH
 
 	// List the deleted policies, oldest deletion first.
 	deleted := slices.DeleteFunc(slices.Sorted(maps.Keys(h.Changed)), func(name string) bool {
-		return name == hostAccessEntry || name == supersededEntry || n.Policy(name) != nil
+		return name == hostAccessEntry || name == supersededEntry || name == nameClaimsEntry || n.Policy(name) != nil
 	})
 	slices.SortStableFunc(deleted, func(a, b string) int { return cmp.Compare(h.Changed[a], h.Changed[b]) })
 
@@ -128,6 +133,9 @@ func MergePolicies(own, stored *Network) (merged *Network, lost []string) {
 		case name == supersededEntry && !SameSupersessions(own.Superseded, stored.Superseded):
 			merged.Superseded = own.Superseded
 			lost = append(lost, "the list of superseded data of network "+own.Name)
+		case name == nameClaimsEntry && len(own.NameClaims) > 0 && !own.NameClaims.Equal(stored.NameClaims): // 0.10.0 kept only the entry
+			merged.NameClaims = own.NameClaims
+			lost = append(lost, "the owners of the names in network "+own.Name)
 		case p != nil:
 			merged.Policies = append(merged.Policies, *p)
 			lost = append(lost, "policy "+name+"."+own.Name)

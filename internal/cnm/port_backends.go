@@ -2,9 +2,6 @@ package cnm
 
 import "slices"
 
-// labelComposeContainer is a label that Compose gives to all its containers, and to none of the images that it builds.
-const labelComposeContainer = "com.docker.compose.config-hash"
-
 // publisher holds what decides whether a port leads to an endpoint, which may be a backend or a service on any host.
 type publisher struct {
 	// service is the service that a backend names explicitly, and ports are those that the endpoint declares.

@@ -68,21 +68,6 @@ func (c *Core) SetHostAccess(ctx context.Context, id string, on bool) error {
 	})
 }
 
-// SetSuperseded replaces an owner's entries in Network.Superseded on all hosts.
-func (c *Core) SetSuperseded(ctx context.Context, id, owner string, own []cnm.Supersession) error {
-	return c.setPolicies(ctx, id, false, func(draft *cnm.Network) error {
-		all := slices.DeleteFunc(slices.Clone(draft.Superseded), func(s cnm.Supersession) bool { return s.Owner == owner })
-		all = append(all, own...)
-		slices.SortStableFunc(all, func(a, b cnm.Supersession) int { return strings.Compare(a.Owner, b.Owner) })
-
-		if !cnm.SameSupersessions(all, draft.Superseded) {
-			draft.Superseded = all
-			draft.PolicyRevision++
-		}
-		return nil
-	})
-}
-
 // EditPolicies passes a copy of a network's policies to edit, and replaces them with the result on all hosts.
 func (c *Core) EditPolicies(ctx context.Context, id string, edit func([]cnm.Policy) ([]cnm.Policy, error)) error {
 	return c.setPolicies(ctx, id, false, func(draft *cnm.Network) (err error) {
@@ -110,6 +95,7 @@ func (c *Core) TakePolicies(ctx context.Context, id string, read func(own *cnm.N
 			draft.Source = stored.Source
 			draft.HostAccess = stored.HostAccess
 			draft.Superseded = stored.Superseded
+			draft.NameClaims = stored.NameClaims
 			draft.PolicyRevision = stored.PolicyRevision
 			draft.PolicyHistory = stored.PolicyHistory
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// reservationRoutes returns the routes with which a project keeps its VIPs, and keeps its names from superseded data.
+// reservationRoutes returns the routes with which a project keeps its VIPs and its names, and keeps those from superseded data.
 func reservationRoutes() []route {
 	return []route{
 		{
@@ -23,6 +23,10 @@ func reservationRoutes() []route {
 		{
 			method: "POST", path: "/networks/{network}/superseded", summary: "replace an owner's list of the containers that run on superseded data",
 			in: body[httpapi.SupersededUpdate], status: 200, handle: (*Server).setSuperseded,
+		},
+		{
+			method: "POST", path: "/networks/{network}/names", summary: "claim, take over or release the names of a Compose project's services",
+			in: body[httpapi.NamesUpdate], status: 200, handle: (*Server).updateNames,
 		},
 	}
 }
@@ -61,6 +65,27 @@ func (s *Server) setSuperseded(r *request) (any, error) {
 		all = append(all, cnm.Supersession(one))
 	}
 	return nil, s.engine.SetSuperseded(r.Context(), n, in.Owner, all)
+}
+
+func (s *Server) updateNames(r *request) (any, error) {
+	in := r.body.(*httpapi.NamesUpdate)
+	n, err := s.network(r.Context(), r.PathValue("network"))
+	if err != nil {
+		return nil, err
+	}
+
+	return nil, s.engine.EditNameClaims(r.Context(), n, func(claims cnm.NameClaims) (_ cnm.NameClaims, err error) {
+		apply := func(edit func(cnm.NameClaims, string, string) (cnm.NameClaims, error), names []string) {
+			for i := 0; i < len(names) && err == nil; i++ {
+				claims, err = edit(claims, in.Project, names[i])
+			}
+		}
+
+		apply(cnm.NameClaims.Claim, in.Claim)
+		apply(cnm.NameClaims.Assign, in.Assign)
+		apply(cnm.NameClaims.Release, in.Release)
+		return claims, err
+	})
 }
 
 func reservationsView(all []cnm.Reservation) (out []httpapi.Reservation) {

@@ -31,6 +31,9 @@ func (s *Server) networkView(n *engine.Network, holders bool) httpapi.Network {
 	for _, one := range n.Superseded {
 		out.Superseded = append(out.Superseded, httpapi.Supersession(one))
 	}
+	for _, claim := range n.NameClaims {
+		out.Names = append(out.Names, httpapi.NameClaim{Name: claim.Name, Projects: claim.Projects})
+	}
 	for _, ep := range s.endpoints(n.ID) {
 		out.Endpoints = append(out.Endpoints, s.summary(ep))
 	}

@@ -100,3 +100,24 @@ func TestStrays(t *testing.T) {
 		t.Error("a runtime that fails counts as having none")
 	}
 }
+
+// A running backend moves to a VIP of its own project when another project becomes the owner of its service's name.
+func TestServiceFollowsTheOwnerOfItsName(t *testing.T) {
+	rig.Run(t, 1, func(c *rig.Cluster) {
+		ctx, h, shop := c.T.Context(), c.Hosts()[0], c.CreateNetwork("shop", false)
+		backend := h.MustAttach(shop, engine.Endpoint{Name: "web-1"})
+		describe := func() *cnm.Endpoint {
+			web := service{name: "web", project: "staging"}
+			ok(c.T, h.EditContainer(ctx, backend.Sandbox, func(_ *cnm.Sandbox, members []*cnm.Endpoint) { web.apply(h.View(), members) }))
+			return h.View().Endpoint(backend.Endpoint.ID)
+		}
+
+		if ep := describe(); ep.Service != "web" {
+			t.Errorf("without an owner, the service is %q", ep.Service)
+		}
+		ok(c.T, h.EditNameClaims(ctx, shop, func(all cnm.NameClaims) (cnm.NameClaims, error) { return all.Claim("production", "web") }))
+		if ep := describe(); ep.Service != "staging-web" || !slices.Contains(ep.MyAliases, "web") {
+			t.Errorf("beside the owner, the service is %q, and policies see the names %q", ep.Service, ep.MemberOf())
+		}
+	})
+}

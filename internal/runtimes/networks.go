@@ -125,6 +125,7 @@ func describeForDNS(c container, kinds map[string]networkKind) (out placed) {
 		out.names = append(out.names, cnm.Named{
 			Names:     slices.Concat([]string{strings.TrimPrefix(c.Name, "/")}, a.Aliases, a.DNSNames),
 			Addresses: valid(a.IPAddress, a.GlobalIPv6Address),
+			Project:   cnm.ProjectOf(c.Config.Labels),
 		})
 	}
 	return out

@@ -20,8 +20,10 @@ func isOneOff(labels map[string]string) bool { return labels[labelOneOff] == "Tr
 
 // service is the service that a container's labels declare. The zero value means none.
 type service struct {
-	name  string
-	ports []cnm.PortBinding
+	name string
+	// project is the container's Compose project, or empty.
+	project string
+	ports   []cnm.PortBinding
 	// local keeps the ports on the container's host.
 	local bool
 	// dnsrr makes the service's name resolve to its backends.
@@ -52,6 +54,7 @@ func (f *follower) readService(sb *cnm.Sandbox, c container, d *description, fro
 		if d.service, err = parseService(labels, fromImage); err != nil {
 			break
 		}
+		d.service.project = cnm.ProjectOf(c.Config.Labels)
 		if _, backends := d.service.backends(f.Engine.View(), d.members); len(backends) == 0 {
 			err = fmt.Errorf("label %q is %q, and the container is not connected to that network", labelService, d.service.name)
 		}
@@ -107,6 +110,18 @@ func (s service) apply(v *cnm.View, members []*cnm.Endpoint) {
 	for _, ep := range backends {
 		ep.PublishLocal = s.local && len(ports) > 0
 		ep.DNSRR = s.dnsrr
-		ep.Service, ep.IngressPorts, ports = name, ports, nil
+		ep.Service, ep.IngressPorts, ports = s.nameIn(v.Network(ep.NetworkID), name), ports, nil
+		if ep.Service != name { // policies and the project's own containers still use that name
+			ep.AddNames(name)
+		}
 	}
+}
+
+// nameIn returns the service's name in a network, which may be nil. Two projects never share a VIP, so the service gets a
+// qualified name if another project owns the one in its label.
+func (s service) nameIn(n *cnm.Network, labelled string) string {
+	if n == nil {
+		return labelled
+	}
+	return n.NameClaims.NameFor(s.project, labelled)
 }

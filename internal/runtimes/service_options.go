@@ -19,9 +19,10 @@ import (
 // the service ends up with the options of the container that started last.
 func (f *follower) declareOptions(ctx context.Context, s service, members []*cnm.Endpoint) error {
 	v := f.Engine.View()
-	name, backends := s.backends(v, members)
+	labelled, backends := s.backends(v, members)
 	for _, ep := range backends {
 		n := v.Network(ep.NetworkID)
+		name := s.nameIn(n, labelled)
 		if n == nil || ep.Service == name {
 			continue
 		}

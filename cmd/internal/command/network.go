@@ -22,17 +22,38 @@ const hostAccessUsage = "let the processes of all hosts reach the overlay networ
 
 func (a *app) networkUpdateCommand() *cobra.Command {
 	var hostAccess bool
+	var assign, release string
 	cmd := &cobra.Command{
 		Use: "update NETWORK", Short: "Change a network on all hosts",
-		Example: "  dnet network update --host-access app\n  dnet network update --host-access=false app",
-		Args:    exactly("NETWORK"), ValidArgsFunction: a.completeNetworks,
+		Example: "  dnet network update --host-access app\n  dnet network update --host-access=false app\n" +
+			"  dnet network update --assign-name web=shop proxy",
+		Args: exactly("NETWORK"), ValidArgsFunction: a.completeNetworks,
 	}
-	cmd.Flags().BoolVar(&hostAccess, "host-access", false, hostAccessUsage)
+
+	flags := cmd.Flags()
+	flags.BoolVar(&hostAccess, "host-access", false, hostAccessUsage)
+	flags.StringVar(&assign, "assign-name", "", "hand a service's name over to another Compose project, as `NAME=PROJECT`")
+	flags.StringVar(&release, "release-name", "", "free the name of a service that a Compose project no longer has, as `NAME=PROJECT`")
+
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
-		if !cmd.Flags().Changed("host-access") {
+		changes := slices.DeleteFunc([]string{"host-access", "assign-name", "release-name"}, func(flag string) bool { return !flags.Changed(flag) })
+		switch {
+		case len(changes) == 0:
 			return invalid("network", args[0], "nothing to change; see: dnet network update --help")
+		case len(changes) > 1:
+			return invalid("network", args[0], "make one change at a time")
+		case flags.Changed("host-access"):
+			return c.UpdateNetwork(ctx, args[0], httpapi.NetworkUpdate{HostAccess: &hostAccess})
 		}
-		return c.UpdateNetwork(ctx, args[0], httpapi.NetworkUpdate{HostAccess: &hostAccess})
+
+		name, project, _ := strings.Cut(assign+release, "=")
+		if name == "" || project == "" {
+			return invalid("--"+changes[0], assign+release, "want NAME=PROJECT, such as web=shop")
+		}
+		if assign != "" {
+			return c.UpdateNames(ctx, args[0], httpapi.NamesUpdate{Project: project, Assign: []string{name}})
+		}
+		return c.UpdateNames(ctx, args[0], httpapi.NamesUpdate{Project: project, Release: []string{name}})
 	})
 	return cmd
 }

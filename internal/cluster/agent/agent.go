@@ -153,6 +153,7 @@ func (a *Agent) openStore(ctx context.Context) (err error) {
 		return nil
 	})
 	a.core.Queue.Handle(local.KindAdopt, a.adoptQueued)
+	a.core.Queue.Handle(kindNameClaims, a.claimNames)
 	a.handleHandshakes()
 	a.handleWaits()
 	a.Underlay.Open(ctx, a.Table, o.Disk)

@@ -72,7 +72,8 @@ func (l nameLookup) resolveName(ctx context.Context, name string) (resolved bool
 		return false, nil
 	}
 
-	if len(answer.Addresses) == 0 && l.dropIfNameIsWithheld(name) { // as for a container on superseded data
+	isWithheld := len(answer.Addresses) == 0 && answer.Project == "" && l.dropIfNameIsWithheld(name) // as on superseded data
+	if isWithheld || l.explainProjectName(name, answer) {
 		return false, nil
 	}
 	if !l.takeAnswer(ctx, name, answer, config.ResolvConf) {

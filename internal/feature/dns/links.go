@@ -49,6 +49,8 @@ func (s *dnsScope) link(v *cnm.View, report *dockerReport, l layer, name string)
 type match struct {
 	layer
 	addresses []netip.Addr
+	// isLink is true if the name is the alias of a link.
+	isLink bool
 }
 
 // having returns those of a scope's networks in which a name resolves, in the order in which they are searched.
@@ -58,14 +60,17 @@ func (f *Feature) having(s *dnsScope, report *dockerReport, name string) []match
 		target, linked := s.link(f.Core.View(), report, l, name)
 		switch addresses, known := resolver.NewView(nil, f.namesIn(s, l, report, false)...).Lookup(target); {
 		case known && linked:
-			links = append(links, match{l, addresses})
+			links = append(links, match{layer: l, addresses: addresses, isLink: true})
 		case known:
-			others = append(others, match{l, addresses})
+			others = append(others, match{layer: l, addresses: addresses})
 		default:
 			if addresses, known := resolver.NewView(nil, s.idleNames(report, l)).Lookup(target); known {
-				idle = append(idle, match{l, addresses})
+				idle = append(idle, match{layer: l, addresses: addresses})
 			}
 		}
+	}
+	if own, isOwn := f.projectNamesOf(s, report).findOwnAnswer(name); isOwn {
+		return append(links, own.networks...)
 	}
 	return slices.Concat(links, others, idle)
 }

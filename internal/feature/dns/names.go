@@ -24,6 +24,8 @@ type dnsScope struct {
 	// endpoints holds the sandbox's endpoint on each of the networks.
 	endpoints []*cnm.Endpoint
 	aliases   []alias
+	// project is the container's Compose project, or empty.
+	project string
 	// outside is true if the DNS client cannot reach service VIPs. Service names then resolve to the backends'
 	// addresses.
 	outside bool
@@ -66,7 +68,8 @@ func (b *sandboxDNS) currentView() *resolver.View {
 
 // viewOf builds the view of a scope. For delegate, see [Feature.namesIn].
 func (f *Feature) viewOf(s *dnsScope, report *dockerReport, delegate bool) *resolver.View {
-	names := f.dockerLinks(s, report, delegate)
+	projects := f.projectNamesOf(s, report)
+	names := append(f.dockerLinks(s, report, delegate), projects.undecidedTable(), projects.ownTable())
 	for _, l := range s.layers(report) {
 		names = append(names, f.namesIn(s, l, report, delegate)...)
 	}
@@ -75,6 +78,7 @@ func (f *Feature) viewOf(s *dnsScope, report *dockerReport, delegate bool) *reso
 			names = append(names, idle.Final(false))
 		}
 	}
+	names = append(names, projects.blankTable())
 	if len(s.aliases) == 0 {
 		return resolver.NewView(nil, names...)
 	}
@@ -93,6 +97,9 @@ func (f *Feature) viewOf(s *dnsScope, report *dockerReport, delegate bool) *reso
 func (b *sandboxDNS) updateScope(v *cnm.View) {
 	sb := v.Sandbox(b.id)
 	scope := &dnsScope{mode: redirectMode(v, b.id)}
+	if sb != nil {
+		scope.project = cnm.ProjectOf(sb.Runtime.Labels)
+	}
 	if isDockerSandbox(sb) {
 		scope.namespace = sb.NamespacePath()
 	}
@@ -131,6 +138,8 @@ type Resolution struct {
 	Name      string
 	// Networks lists, by name, those of the sandbox's networks in which the queried name resolves.
 	Networks []string
+	// Project is the container's own Compose project, if only that answers although others use the name too.
+	Project string
 	// Servers lists the upstream DNS servers for names that are not answered locally, in the order they are tried.
 	Servers []netip.AddrPort
 	// Serving is true if the sandbox has an embedded DNS server. Otherwise the container queries the servers in its
@@ -165,7 +174,11 @@ func (f *Feature) Resolve(sandboxID, name string) Resolution {
 	if out.Addresses, out.Known = view.Lookup(name); !out.Known {
 		return out
 	}
-	for _, l := range f.having(s, report, name) {
+	found := f.having(s, report, name)
+	if _, isOwn := f.projectNamesOf(s, report).findOwnAnswer(name); isOwn && (len(found) == 0 || !found[0].isLink) {
+		out.Project = s.project
+	}
+	for _, l := range found {
 		network := l.docker
 		if l.ours != nil {
 			if rec := f.Core.View().Network(l.ours.id); rec != nil {

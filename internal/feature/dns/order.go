@@ -27,6 +27,8 @@ type dockerReport struct {
 	order       map[string][]cnm.DockerEndpoint
 	// names builds a network's names on first use. The key is Docker's name for the network.
 	names map[string]func() *resolver.Names
+	// members is [cnm.DockerNetworks.Members].
+	members map[string]cnm.Names
 	// services is [cnm.DockerNetworks.Services].
 	services map[string][]string
 	// inherited is [cnm.DockerNetworks.Inherited].
@@ -41,6 +43,7 @@ func newDockerReport(networks cnm.DockerNetworks) *dockerReport {
 	r := &dockerReport{
 		provisional: networks.Provisional,
 		order:       networks.Order,
+		members:     networks.Members,
 		services:    networks.Services,
 		inherited:   networks.Inherited,
 		names:       make(map[string]func() *resolver.Names),

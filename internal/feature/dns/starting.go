@@ -70,19 +70,28 @@ func awaitsService(v *cnm.View, ep *cnm.Endpoint, sb *cnm.Sandbox) bool {
 	}
 
 	name := strings.TrimSuffix(sb.Runtime.Labels[cnm.LabelService], "."+n.Name)
-	return slices.Contains(ep.MemberOf(), name) && !cnm.DirectoryOf(v, n.ID).IsService(name)
+	service := n.NameClaims.NameFor(cnm.ProjectOf(sb.Runtime.Labels), name)
+	return slices.Contains(ep.MemberOf(), name) && !cnm.DirectoryOf(v, n.ID).IsService(service)
 }
 
 // postponedNames returns the names of the services that will be created once Docker's API answers after a boot. That
-// can take longer than a query may wait, so the server drops queries for these names, and the client repeats them.
+// can take longer than a query may wait, so the server drops queries for these names, and the client repeats them. The same goes
+// for the names whose answers depend on the container's project, until that is known.
 func (b *sandboxDNS) postponedNames() []string {
 	report := b.f.docker.Load()
 	scope := b.surroundings.Load()
-	if !report.provisional || scope == nil { // a provisional report comes from Docker's files, not from its API
+	if scope == nil {
 		return nil
 	}
 
 	var names []string
+	if slices.ContainsFunc(scope.endpoints, isPending) {
+		names = b.f.projectNamesOf(scope, report).listUndecided()
+	}
+	if !report.provisional { // a provisional report comes from Docker's files, not from its API
+		return names
+	}
+
 	v := b.f.Core.View()
 	for _, n := range scope.networks {
 		if !slices.ContainsFunc(v.EndpointsOf(n.id), isPending) { // all labels are known, so no more services will come

@@ -115,6 +115,8 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 			f.network(Create, p.Is)
 		case p.Is == nil:
 			f.network(Delete, p.Was)
+		case cnm.ChangesSharedNames(p):
+			f.network(Refresh, p.Is)
 		}
 	}
 	containers := make(map[string]string)

@@ -61,7 +61,7 @@ func (o *Set) chooseBalancerName(service string, overlayKeys []string) string {
 func (o *Set) Declares(service, balancer, network string) bool {
 	s := o.project.Services[service]
 	label, _ := o.BalancerOf(s)
-	isLabelled := project.NamesService(label, balancer, network)
+	isLabelled := o.namesBalancer(label, balancer, network)
 
 	return isLabelled &&
 		slices.ContainsFunc(lists.SortedKeys(s.Networks), func(key string) bool { return o.Overlays[key] == network })

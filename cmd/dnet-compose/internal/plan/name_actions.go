@@ -13,6 +13,11 @@ type (
 	ReserveServices struct{ Reservations []override.Reservation }
 	// ReleaseServices ends the project's reservations of dnet services.
 	ReleaseServices struct{ Services []httpapi.BalancedService }
+	// UpdateNames claims or releases the names of the project's services on a network.
+	UpdateNames struct {
+		Network        string
+		Claim, Release []string
+	}
 	// SetSuperseded replaces the project's list of the containers that get no names on a network.
 	SetSuperseded struct {
 		Network    string
@@ -41,6 +46,18 @@ func (a ReserveServices) Describe() (host string, phrases []string) {
 func (a ReleaseServices) Describe() (host string, phrases []string) {
 	for _, s := range a.Services {
 		phrases = append(phrases, fmt.Sprintf("end the reservation of service %s.%s", s.Name, s.Network))
+	}
+
+	return "", phrases
+}
+
+// Describe implements Action.
+func (a UpdateNames) Describe() (host string, phrases []string) {
+	for _, name := range a.Claim {
+		phrases = append(phrases, fmt.Sprintf("claim the name %s on network %s", name, a.Network))
+	}
+	for _, name := range a.Release {
+		phrases = append(phrases, fmt.Sprintf("release the name %s on network %s", name, a.Network))
 	}
 
 	return "", phrases

@@ -86,7 +86,8 @@ func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 	planner.planFiles(r.Services)
 	planner.planNetworksAndPolicies()
 	planner.planPreferLocal()
-	afterRollout := planner.planReservations()
+	planner.planNameClaims()
+	afterRollout := append(planner.planReservations(), planner.listNameReleases()...)
 
 	// A rollback leaves the saved override as it is. It sends the earlier versions' files to the hosts that lack them.
 	if r.Kind != plan.Restore {
@@ -152,6 +153,7 @@ func Run(p *project.Project, s survey.Survey, r plan.Request, host, service stri
 	planner.planImages(r.Services)
 	planner.planFiles(r.Services)
 	planner.planNetworksAndPolicies()
+	planner.planNameClaims()
 	planner.planSavedOverride()
 	planner.Add(planner.files.PlanClaims()...)
 	planner.Add(plan.BeginDeployment{})

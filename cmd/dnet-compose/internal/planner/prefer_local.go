@@ -46,7 +46,8 @@ func (p *planner) findPreferLocalBalancers(service string) (balancers []string) 
 			for network := range container.NetworkSettings.Networks {
 				if n, _ := h.FindNetwork(network); n.OverlayName() != "" && prefersLocal(container.Labels) {
 					suffix := "." + n.OverlayName() // the label may or may not end with it
-					balancers = append(balancers, strings.TrimSuffix(container.Labels[project.LabelService], suffix)+suffix)
+					labelled := strings.TrimSuffix(container.Labels[project.LabelService], suffix)
+					balancers = append(balancers, p.overrides.NameOn(n.OverlayName(), labelled)+suffix)
 				}
 			}
 		}

@@ -54,16 +54,83 @@ func TestOwnerAdoptsAJoinedOverlay(t *testing.T) {
 	}
 }
 
+// siteWithClaims returns a site whose network shop_default has the given claims.
+func siteWithClaims(claims ...httpapi.NameClaim) *surveytest.Site {
+	s := surveytest.NewSite()
+	s.Cluster.Networks = []httpapi.Network{{ID: "n", Name: "shop_default", Type: "overlay", Names: claims}}
+	return s
+}
+
+// describeNaming lists the actions of a plan that create networks, reserve services and update names.
+func describeNaming(planned *plan.Plan) string {
+	var all []string
+	for _, action := range planned.Actions {
+		switch action.(type) {
+		case plan.UpdateNames, plan.ReserveServices:
+			_, phrases := action.Describe()
+			all = append(all, phrases...)
+		case plan.CreateNetwork:
+			all = append(all, "create a network")
+		}
+	}
+	return strings.Join(all, "; ")
+}
+
 func TestNamesakeOnASharedNetwork(t *testing.T) {
-	const warning = `project shop has a service "web" on network shop_default too`
+	const note = `the name "web" belongs to project shop, so a proxy reaches this project's service as "app-web"; ` +
+		`its own containers still use "web". To take the name over: dnet network update --assign-name web=app shop_default`
 
-	for owner, want := range map[string]string{"shop/web": warning, "shop/db": "", "app/web": ""} {
-		name, service, _ := strings.Cut(owner, "/")
+	for projects, want := range map[string]string{"shop": note, "shop app": note, "app shop": ""} {
+		s := siteWithClaims(httpapi.NameClaim{Name: "web", Projects: strings.Fields(projects)})
+		planned := Up(surveytest.Place(t, projecttest.Load(t, joiningProject), "a web;b"), s.Survey, plan.Request{Services: []string{"web"}})
 
-		s := surveytest.NewSite()
-		s.Cluster.Networks = []httpapi.Network{{ID: "shop_default", Name: "shop_default", Type: "overlay"}}
-		s.AddEndpoint("b", "shop_default", name, service)
+		if notes := strings.Join(planned.Notes, "\n"); !strings.Contains(notes, want) || (want == "" && strings.Contains(notes, "belongs")) {
+			t.Errorf("with the claims of %s, the notes are %q", projects, notes)
+		}
+		if planned.Err() != nil || len(planned.Warnings)+len(planned.Questions) > 0 {
+			t.Errorf("with the claims of %s: %v, %q, %q", projects, planned.Err(), planned.Warnings, planned.Questions)
+		}
+	}
+}
 
-		wantVerdict(t, owner, surveytest.Place(t, projecttest.Load(t, joiningProject), "a web;b"), s, want)
+func TestUpKeepsItsClaimsCurrent(t *testing.T) {
+	const withOwnNetwork = "services: {web: {image: x, networks: [front, default]}, db: {image: x}}\n" +
+		"networks: {front: {external: true, name: shop_default}}"
+	const withOwnLabel = "services: {web: {image: x, networks: [front], labels: {dnet.service: web}}}\n" +
+		"networks: {front: {external: true, name: shop_default}}"
+
+	for name, c := range map[string]struct {
+		file   string
+		claims []httpapi.NameClaim
+		want   string
+	}{
+		"no namesake": {withOwnNetwork, nil, "claim the name web on network shop_default"},
+		"a namesake of a service on its own network": {
+			withOwnNetwork, []httpapi.NameClaim{{Name: "db", Projects: []string{"shop"}}, {Name: "web", Projects: []string{"app"}}},
+			"create a network; claim the name db on network app_default; claim the name web on network app_default",
+		},
+		"a service that has left": {
+			joiningProject, []httpapi.NameClaim{{Name: "old", Projects: []string{"app"}}, {Name: "web", Projects: []string{"app"}}},
+			"release the name old on network shop_default",
+		},
+		"another project's VIP": {
+			withOwnLabel, []httpapi.NameClaim{{Name: "web", Projects: []string{"shop", "app"}}}, "reserve service app-web.shop_default",
+		},
+	} {
+		p := surveytest.Place(t, projecttest.Load(t, c.file), "a web;b")
+		if got := describeNaming(Up(p, siteWithClaims(c.claims...).Survey, plan.Request{Services: p.All()})); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestOnlyDownWithVolumesReleasesNames(t *testing.T) {
+	p := surveytest.Place(t, projecttest.Load(t, joiningProject), "a web;b")
+	s := siteWithClaims(httpapi.NameClaim{Name: "db", Projects: []string{"shop"}}, httpapi.NameClaim{Name: "web", Projects: []string{"app", "shop"}})
+
+	for volumes, want := range map[bool]string{false: "", true: "release the name web on network shop_default"} {
+		if got := describeNaming(Down(p, s.Survey, plan.Request{Services: p.All()}, Removal{Volumes: volumes})); got != want {
+			t.Errorf("with volumes %t: got %q, want %q", volumes, got, want)
+		}
 	}
 }

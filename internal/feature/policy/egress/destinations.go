@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -32,6 +33,9 @@ func peerOf(v *cnm.View, n *cnm.Network, h duplicates.Holder) peer {
 // if the container currently gets no new connections from that service.
 func backendNames(p *cluster.RemoteEndpoint) []string {
 	names := slices.DeleteFunc(slices.Clone(p.Names), func(name string) bool { return name == p.Name || name == cnm.NameOfContainer(p.Container) })
+	if cnm.ProjectOf(p.Labels) != "" { // another project may own one of its names
+		names = append(names, strings.Split(p.Labels[cnm.LabelName], "\n")...)
+	}
 	return slices.AppendSeq(append(names, p.MemberOf), maps.Keys(p.Withheld))
 }
 
