@@ -226,6 +226,8 @@ func TestClusterFlags(t *testing.T) {
 	time.Sleep(1100 * time.Millisecond) // tokens are valid for whole seconds
 	two.refuse("not valid, or has expired", short...)
 	one.dnet("cluster", "token", "--revoke")
+	two.refuse("once its tokens have expired", line...)
+	one.dnet("cluster", "token")
 	two.refuse("not valid, or has expired", line...)
 
 	two.stop(syscall.SIGTERM)

@@ -153,12 +153,16 @@ func (h hostEtcd) Run(ctx context.Context, dir membership.Directory, flags []str
 	if err := errors.Join(err, os.MkdirAll(filepath.Join(dir.Store(), "member", "wal", "0.wal"), 0o700)); err != nil {
 		return err
 	}
-	l, err := stack(h).Listen("tcp", netip.AddrPortFrom(host.Address, membership.StorePort).String())
+	at := host.Address
+	if host.Loopback {
+		at = host.ListenAddress()
+	}
+	l, err := stack(h).Listen("tcp", netip.AddrPortFrom(at, membership.StorePort).String())
 	if err != nil {
 		return err
 	}
 	defer l.Close() //nolint:errcheck // it never fails
-	stopReports, err := h.serveReports(dir, host.Address, tls)
+	stopReports, err := h.serveReports(dir, at, tls)
 	if err != nil {
 		return err
 	}

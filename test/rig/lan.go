@@ -24,12 +24,24 @@ func (s stack) Addresses() []netip.Prefix {
 	return []netip.Prefix{netip.PrefixFrom(s.host.Address(), 24)}
 }
 
+// Source implements membership.Network.
+func (s stack) Source() netip.Addr { return s.host.Address() }
+
+// place returns the key of a listener in the LAN's table, in which each host has a loopback address of its own.
+func (s stack) place(at netip.AddrPort) netip.AddrPort {
+	if !at.Addr().IsLoopback() {
+		return at
+	}
+	return netip.AddrPortFrom(netip.IPv6Loopback().WithZone(s.host.String()), at.Port())
+}
+
 // Listen implements membership.Network.
 func (s stack) Listen(_, address string) (net.Listener, error) {
 	at, err := netip.ParseAddrPort(address)
-	if err != nil || at.Addr() != s.host.Address() {
+	if err != nil || (at.Addr() != s.host.Address() && !at.Addr().IsLoopback()) {
 		return nil, syscall.EADDRNOTAVAIL
 	}
+	at = s.place(at)
 	lan := &s.host.cluster.lan
 	lan.mu.Lock()
 	defer lan.mu.Unlock()
@@ -55,7 +67,7 @@ func (s stack) Dial(ctx context.Context, address string) (net.Conn, error) {
 	}
 	lan := &s.host.cluster.lan
 	lan.mu.Lock()
-	l := lan.listeners[at]
+	l := lan.listeners[s.place(at)]
 	lan.mu.Unlock()
 	if l == nil {
 		return nil, syscall.ECONNREFUSED
@@ -122,6 +134,9 @@ func (c *conn) LocalAddr() net.Addr  { return net.TCPAddrFromAddrPort(c.local) }
 func (c *conn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.remote) }
 
 func (c *conn) connected() bool {
+	if c.local.Addr().IsLoopback() || c.remote.Addr().IsLoopback() {
+		return true
+	}
 	return c.own.Address() == c.local.Addr() && c.peer.Address() == c.remote.Addr() && (c.own == c.peer || c.own.Uplink.reaches(&c.peer.Uplink))
 }
 
@@ -131,4 +146,18 @@ func (c *conn) Write(b []byte) (int, error) {
 		_ = c.Close() // it never fails
 	}
 	return c.Conn.Write(b)
+}
+
+// OpenPorts returns the TCP ports at which other machines can connect to the host's cluster services.
+func (h *Host) OpenPorts() (ports []uint16) {
+	lan := &h.cluster.lan
+	lan.mu.Lock()
+	defer lan.mu.Unlock()
+
+	for at := range lan.listeners {
+		if at.Addr() == h.Address() {
+			ports = append(ports, at.Port())
+		}
+	}
+	return ports
 }

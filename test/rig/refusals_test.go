@@ -92,6 +92,8 @@ func TestClusterRefuses(t *testing.T) {
 		defer one.Occupy(2390)()
 		wantRefusal(c, "does not accept join requests", two.join("192.0.2.1:2390", line.Token))
 		must(c, one.Membership().Revoke())
+		wantRefusal(c, "once its tokens have expired", two.join(line.Host, line.Token))
+		invite(c, one.Host, 0)
 		wantRefusal(c, "not valid, or has expired", two.join(line.Host, line.Token))
 		wantRefusal(c, "in no cluster", two.leave(false)) // no attempt has left anything behind
 		must(c, two.Join(c.T.Context(), one.Host))

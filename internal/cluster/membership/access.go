@@ -64,12 +64,18 @@ func (a Access) Dial(ctx context.Context, address string) (net.Conn, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case a.host.Translated() && at.Addr() == a.host.Address:
-		return a.client.Network.Dial(ctx, net.JoinHostPort("127.0.0.1", fmt.Sprint(at.Port())))
+	case at.Addr() == a.host.Address && (a.host.Translated() || a.client.listensOnLoopback()):
+		return a.client.Network.Dial(ctx, netip.AddrPortFrom(LoopbackAddress(), at.Port()).String())
 	case a.host.NAT || a.host.Detour:
 		return a.client.dialOrTunnel(ctx, at)
 	}
 	return a.client.Network.Dial(ctx, address)
+}
+
+// listensOnLoopback reads Host.Loopback, which changes while clients are open.
+func (f Directory) listensOnLoopback() bool {
+	host, err := f.Load()
+	return err == nil && host.Loopback
 }
 
 // dialOrTunnel returns the first connection that succeeds: the direct one, or one through a join server.

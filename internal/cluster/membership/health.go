@@ -30,8 +30,8 @@ type Health struct {
 	Moved *Moved
 	// FormerID is the ID under which the cluster admitted this host, if the host has another one now.
 	FormerID string
-	// Inviting is true while a join token of this host is valid.
-	Inviting bool
+	// Loopback is [Host.Loopback].
+	Loopback bool
 }
 
 // Standby is the state of this host's standby backup.

@@ -28,8 +28,14 @@ func (h *Host) Translated() bool { return h.Local.IsValid() && !h.NAT }
 // NAT, and h.Address otherwise.
 func (h *Host) LinkAddress() netip.Addr { return cmp.Or(h.Local, h.Address) }
 
+// LoopbackAddress returns where the servers of a host with Host.Loopback listen.
+func LoopbackAddress() netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 0, 1}) }
+
 // ListenAddress returns where the host's servers listen.
 func (h *Host) ListenAddress() netip.Addr {
+	if h.Loopback {
+		return LoopbackAddress()
+	}
 	if h.Translated() {
 		return netip.IPv4Unspecified()
 	}

@@ -28,7 +28,8 @@ func (x *examination) checkClusterPorts() (out []complaint) {
 // that only might drop it gets a note. If no such traffic is expected, the finding is only informational.
 func (x *examination) closedClusterPorts() (out []complaint) {
 	// Outside a cluster, the senders are the addresses of "dnet doctor --from".
-	expected := (x.cluster.Member && !x.staysAlone()) || len(x.underlay.senders) > 0
+	listensOnLoopback := x.etcd != nil && x.etcd.Loopback
+	expected := (x.cluster.Member && !listensOnLoopback) || len(x.underlay.senders) > 0
 	for _, c := range x.foreignChains("input") {
 		chain := fmt.Sprintf("chain %q of table \"%s %s\"", c.Name, c.Family, c.Table)
 		needed := x.neededTraffic(c)
@@ -47,17 +48,6 @@ func (x *examination) closedClusterPorts() (out []complaint) {
 		}
 	}
 	return out
-}
-
-// staysAlone reports whether this host is the only one of its cluster, and has invited no other. Its cluster ports may
-// then stay closed.
-func (x *examination) staysAlone() bool {
-	if x.etcd == nil || x.etcd.Inviting || len(x.cluster.Peers) > 0 {
-		return false
-	}
-
-	// A host that cannot reach its cluster may know no peers either.
-	return len(x.etcd.Members) == 1 && x.etcd.Members[0].Address == x.underlay.address
 }
 
 // tunnelLinks matches the WireGuard links between hosts.

@@ -104,7 +104,8 @@ func (m *Manager) hold(host *membership.Host, successor netip.Addr) {
 				moved, cleared = true, nil
 			case <-time.After(addressCheck):
 			}
-			if (moved || (!superseded && membership.IsLocal(m.Network, host.LinkAddress()))) && m.release(ctx, stopSeeking) {
+			hasAddress := membership.IsLocal(m.Network, host.LinkAddress()) || m.findNewAddress(host).IsValid()
+			if (moved || (!superseded && hasAddress)) && m.release(ctx, stopSeeking) {
 				break
 			}
 		}
@@ -165,7 +166,11 @@ func (m *Manager) release(ctx context.Context, stopSeeking func()) bool {
 	defer m.changing.Unlock()
 	stopSeeking()
 	err := m.Daemon.Reopen(ctx, func(context.Context) error {
-		if _, err := m.startServices(); err != nil {
+		_, err := m.followOwnAddress(m.current.Host())
+		if err == nil {
+			_, err = m.startServices()
+		}
+		if err != nil {
 			m.setHeld(err)
 			return err
 		}

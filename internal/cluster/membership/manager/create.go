@@ -142,6 +142,7 @@ func (m *Manager) bootstrap(ctx context.Context, host membership.Host, backup *m
 	}
 	host.ID, host.Name, host.Member, host.StoreToken = m.engine().ID(), m.hostName(), true, rand.Text()
 	host.JoinServer, host.Stores = netip.AddrPortFrom(host.Address, membership.JoinPort), []netip.AddrPort{storeEndpoint(host.Address)}
+	host.Alone = backup == nil
 	request, key, err := ca.Request()
 	if err != nil {
 		return err

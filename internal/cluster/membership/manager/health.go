@@ -101,7 +101,7 @@ func (m *Manager) Health(ctx context.Context) *membership.Health {
 		out.Held = held
 	}
 	out.Wanted = m.wantedMembers(host)
-	out.Inviting = m.dir.HasInvitations()
+	out.Loopback = host.Loopback
 	out.Damage, out.Failure = m.damagedFiles(), m.memberFailure()
 	for i, member := range out.Members {
 		if member.Address == host.Address && out.Failure != nil {

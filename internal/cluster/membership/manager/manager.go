@@ -97,6 +97,8 @@ type Manager struct {
 	copies copyCache
 	// standbyErr is why the standby backup could not be updated, or nil.
 	standbyErr atomic.Pointer[error]
+	// portRequests asks the reconciler to run adjustPorts now. It sends the result to the channel that it receives.
+	portRequests chan chan<- error
 
 	mu sync.Mutex // guards the fields below, and is held while Manager.current is updated
 	// server admits new hosts to the cluster. It is nil if this host does not have the CA key.
@@ -121,7 +123,12 @@ func New(o Options) *Manager {
 		o.Etcd = storeProgram{o.Log}
 	}
 	client := &clusterClient{daemon: o.Daemon, etcd: o.Etcd, current: new(membership.Current), serviceMask: o.ServiceMask}
-	return &Manager{Options: o, clusterClient: client, dir: membership.Client{Directory: membership.In(o.DataDir), Network: o.Network}}
+	return &Manager{
+		Options:       o,
+		clusterClient: client,
+		dir:           membership.Client{Directory: membership.In(o.DataDir), Network: o.Network},
+		portRequests:  make(chan chan<- error),
+	}
 }
 
 // Start resumes the stored cluster membership, and calls the open function to open the first engine. Membership changes
@@ -159,6 +166,9 @@ func (m *Manager) resume() error {
 	host, err := m.dir.Load()
 	if err != nil {
 		return err
+	}
+	if host, err = m.followOwnAddress(host); err != nil {
+		m.Log.Warn("cannot move the cluster to this host's new address", "error", err)
 	}
 	if displaced, successor := m.displaced(host); displaced {
 		m.hold(host, successor)

@@ -24,7 +24,12 @@ const quorumTimeout = 10 * time.Second
 // mayRecover returns an error if an up-to-date etcd member still has quorum. A member that was reverted to an older membership than
 // host.Known does not count, so it cannot block the recovery of newer data.
 func (m *Manager) mayRecover(ctx context.Context, host *membership.Host) (lineage.Succession, error) {
-	above, quorum, err := m.takeOver(ctx, host, host.Known, host.Stores, m.administrators())
+	var except []netip.Addr
+	if host.Loopback && !membership.IsLocal(m.Network, host.LinkAddress()) { // its member works, but must move
+		except = append(except, host.Address)
+	}
+
+	above, quorum, err := m.takeOver(ctx, host, host.Known, host.Stores, m.administrators(), except...)
 	if err == nil && quorum.IsValid() {
 		err = refusal(cnm.Forbidden, "the cluster has quorum, so it needs no recovery", "To remove a host that is lost, run:", "  dnet cluster rm HOST")
 	}

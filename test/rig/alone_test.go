@@ -1,0 +1,97 @@
+package rig_test
+
+import (
+	"fmt"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/test/rig"
+)
+
+// wantOpenPorts waits until another machine can connect to this many of a host's cluster ports.
+func wantOpenPorts(c *rig.Cluster, when string, h *rig.Host, want int, within time.Duration) {
+	c.T.Helper()
+	c.Eventually(within, func() error {
+		if got := h.OpenPorts(); len(got) != want {
+			return fmt.Errorf("%s, %s has the open ports %v", when, h, got)
+		}
+		return nil
+	})
+}
+
+func TestOnlyHostListensOnLoopback(t *testing.T) {
+	rig.RunDaemons(t, 1, func(c *rig.Cluster) {
+		only := form(c)[0] // which revokes the token
+		wantOpenPorts(c, "without a token", only, 0, 0)
+
+		only.PowerOff()
+		only.Start()
+		wantOpenPorts(c, "after a boot", only, 0, 0)
+		c.CreateNetwork("closed", true)
+
+		_, err := only.Membership().Invite(c.T.Context(), time.Minute, false)
+		must(c, err)
+		wantOpenPorts(c, "with a token", only, 3, 0)
+		wantOpenPorts(c, "after the token has expired", only, 0, 2*time.Minute)
+		wantWorking(c, "expired", only)
+	})
+}
+
+func TestPortsStayOpenForASecondHost(t *testing.T) {
+	rig.RunDaemons(t, 2, func(c *rig.Cluster) {
+		hosts := form(c)
+		hosts[1].PowerOff()
+		c.Advance(10 * time.Minute)
+		wantOpenPorts(c, "while the second host is off", hosts[0], 3, 0)
+	})
+}
+
+func TestOnlyHostFollowsItsAddress(t *testing.T) {
+	rig.RunDaemons(t, 1, func(c *rig.Cluster) {
+		only := form(c)[0]
+		old := only.Address()
+		only.PowerOff()
+		only.SetAddress(netip.MustParseAddr("198.51.100.7"))
+		only.MoveMember(old)
+		only.Start()
+		wantWorking(c, "moved", only)
+
+		invitation, err := only.Membership().Invite(c.T.Context(), 0, false)
+		if err != nil || invitation.Host != "198.51.100.7:2386" {
+			c.T.Errorf("it invites hosts to %q: %v", invitation.Host, err)
+		}
+	})
+}
+
+// A former peer may still run, and this machine may be a clone of the one that it knows.
+func TestHostWithAFormerPeerKeepsItsAddress(t *testing.T) {
+	rig.RunDaemons(t, 2, func(c *rig.Cluster) {
+		hosts := form(c)
+		_, err := hosts[1].Membership().Leave(c.T.Context(), false)
+		must(c, err)
+		wantOpenPorts(c, "after the second host has left", hosts[0], 0, time.Minute)
+
+		hosts[0].PowerOff()
+		bootElsewhere(hosts[0])
+		awaitHealth(c, hosts[0], func(h *membership.Health) bool { return h.Moved != nil })
+	})
+}
+
+// The store on loopback outlives the address, so the fault shows only when the host invites another.
+func TestOnlyHostLosesItsAddressWhileRunning(t *testing.T) {
+	rig.RunDaemons(t, 1, func(c *rig.Cluster) {
+		only := form(c)[0]
+		old := only.Address()
+		only.SetAddress(netip.MustParseAddr("198.51.100.7"))
+
+		_, err := only.Membership().Invite(c.T.Context(), 0, false)
+		wantRefusal(c, "dnet cluster recover", err)
+
+		only.MoveMember(old)
+		_, err = only.Membership().Recover(c.T.Context())
+		must(c, err)
+		wantOpenPorts(c, "after the recovery", only, 3, time.Minute)
+	})
+}
