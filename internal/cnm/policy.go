@@ -373,7 +373,7 @@ func Selected(by, has map[string]string) bool {
 		if key == LabelName && value != "" && slices.Contains(strings.Split(there, "\n"), value) {
 			continue
 		}
-		if !is || there != value {
+		if !is || !hasValue(there, value) {
 			return false
 		}
 	}

@@ -55,7 +55,7 @@ func hasSameRules(p, q *Policy) bool {
 // PolicyIndex finds the policies whose selector, Policy.To, matches a container, without trying each policy. The zero
 // value has no policies.
 type PolicyIndex struct {
-	// byLabel has each policy under one label of its selector. Those with an empty selector are in forAll.
+	// byLabel has each policy under one label of its selector, and under its digest. Those with an empty selector are in forAll.
 	byLabel map[label][]*Policy
 	forAll  []*Policy
 }
@@ -81,6 +81,9 @@ func IndexPolicies(policies []*Policy) PolicyIndex {
 			}
 		}
 		index.byLabel[rarest] = append(index.byLabel[rarest], p)
+
+		digest := label{rarest.key, digestValue(rarest.value)}
+		index.byLabel[digest] = append(index.byLabel[digest], p)
 	}
 	return index
 }

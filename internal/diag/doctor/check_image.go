@@ -70,7 +70,7 @@ func gainedBy(v *cnm.View, sb *cnm.Sandbox, keys []string) (policy string, selec
 			if p.Egress == nil && cnm.Selected(p.To, all) && !cnm.AppliesTo(n, p, trusted) {
 				return p.Name + "." + n.Name, p.To
 			}
-			for _, peer := range peerSelectors(p) {
+			for _, peer := range p.PeerSelectors() {
 				if cnm.Selected(peer, all) && !cnm.Selected(peer, trusted) {
 					return p.Name + "." + n.Name, peer
 				}
@@ -78,17 +78,4 @@ func gainedBy(v *cnm.View, sb *cnm.Sandbox, keys []string) (policy string, selec
 		}
 	}
 	return "", nil
-}
-
-// peerSelectors returns the labels of the sources or destinations that a policy allows.
-func peerSelectors(p *cnm.Policy) (out []map[string]string) {
-	for _, peer := range p.From {
-		out = append(out, peer.Labels)
-	}
-	if p.Egress != nil {
-		for _, d := range p.Egress.Allow {
-			out = append(out, d.Labels)
-		}
-	}
-	return out
 }

@@ -245,7 +245,7 @@ func selectorLabels(all map[string]string) map[string]string {
 	out := maps.Clone(all)
 	// Runtimes and tools set the dotted keys, and a comma would split the selector.
 	maps.DeleteFunc(out, func(key, value string) bool {
-		return strings.Contains(key, ".") || strings.Contains(value, ",")
+		return strings.Contains(key, ".") || strings.Contains(value, ",") || cnm.IsDigest(value)
 	})
 
 	name, _, _ := strings.Cut(out[cnm.LabelName], "\n") // the label has one name per line

@@ -148,7 +148,8 @@ func (c *Container) Selector(network string) map[string]string {
 	maps.DeleteFunc(out, func(key, value string) bool {
 		// Keep only user-defined labels. Drop "maintainer" and keys that contain a dot, because container runtimes and
 		// images set those.
-		return key == cnm.LabelName || key == "maintainer" || strings.Contains(key, ".") || cnm.CheckSelector(map[string]string{key: value}) != nil
+		isUsers := key != cnm.LabelName && key != "maintainer" && !strings.Contains(key, ".")
+		return !isUsers || cnm.IsDigest(value) || cnm.CheckSelector(map[string]string{key: value}) != nil
 	})
 	names := strings.Split(all[cnm.LabelName], "\n")
 	switch {
