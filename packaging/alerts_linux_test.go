@@ -46,7 +46,7 @@ func TestAlertsFire(t *testing.T) {
 	_, configuration, _ := strings.Cut(fileText(t, alertsPage), "```yaml\n")
 	configuration, _, _ = strings.Cut(configuration, "```")
 	dir := t.TempDir()
-	for name, text := range map[string]string{"prometheus.yml": configuration, "alerts.yml": fileText(t, "alerts.yml"), "dnet.token": "secret"} {
+	for name, text := range map[string]string{"prometheus.yml": configuration, "alerts.yml": fileText(t, "alerts.yml")} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -46,6 +46,9 @@ type Dnet struct {
 	// Insecure allows TCP listeners on loopback addresses without TLS or a token. Every local user can then control the
 	// daemon, as root can.
 	Insecure bool
+	// MetricsAddress is an IP address and port at which the daemon serves only /metrics, without authentication. Empty
+	// disables that listener.
+	MetricsAddress string
 	// LogFormat is LogText or LogJSON; empty means LogText.
 	LogFormat string
 	// LogLevel is "debug", "info", "warn" or "error"; empty means "info".
@@ -102,6 +105,9 @@ func (d *Dnet) Check() Problems {
 	}
 	if given := d.TLSCACert != ""; given != (d.TLSCert != "") || given != (d.TLSKey != "") {
 		add("TLS: needs all three of tlscacert, tlscert and tlskey, or none")
+	}
+	if at, err := netip.ParseAddrPort(d.MetricsAddress); d.MetricsAddress != "" && (err != nil || at.Port() == 0) {
+		add("metrics address %q: want an IP address and a port, such as 127.0.0.1:2384", d.MetricsAddress)
 	}
 	if d.LogFormat != "" && d.LogFormat != LogText && d.LogFormat != LogJSON {
 		add("log format %q: want %q or %q", d.LogFormat, LogText, LogJSON)

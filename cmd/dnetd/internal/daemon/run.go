@@ -96,7 +96,14 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	defer closeListeners(listeners)
+	defer func() { closeListeners(listeners) }()
+	if at := d.config.Dnet.MetricsAddress; at != "" {
+		metrics, err := listenForMetrics(ctx, at)
+		if err != nil {
+			return err
+		}
+		listeners = append(listeners, metrics)
+	}
 	if err := d.openDockerAPI(); err != nil {
 		return err
 	}
@@ -171,6 +178,8 @@ type listener struct {
 	name string
 	// local is true for a Unix socket, whose clients' PIDs are known.
 	local bool
+	// onlyMetrics is true for the listener of the setting metricsaddress.
+	onlyMetrics bool
 }
 
 // loadSecrets reads the TLS certificates and the token that authenticate TCP clients.

@@ -62,7 +62,9 @@ func (d *daemon) serve(ctx context.Context, listeners []listener) error {
 
 // newServer returns the HTTP server for a listener. On TCP it also rejects browser requests, and checks the token.
 func (d *daemon) newServer(l listener, handler http.Handler) *http.Server {
-	if !l.local {
+	if l.onlyMetrics {
+		handler = restrictToMetrics(handler, d.config.Dnet.AllowedHosts)
+	} else if !l.local {
 		handler = httpserver.Guard(handler, d.config.Dnet.AllowedHosts...)
 		if d.token.Load() != nil {
 			handler = httpserver.RequireToken(handler, func() string { return *d.token.Load() })
