@@ -2,10 +2,8 @@
 //
 //	import _ "github.com/docker/libnetwork/encryption"
 //
-// The import alone encrypts nothing. Create each network with [github.com/docker/libnetwork/engine.WithEncryption], or with
-// the driver option "encrypted" in the legacy API:
-//
-//	shop, err := e.EnsureNetwork(ctx, "shop", engine.WithDriver("overlay"), engine.WithEncryption())
+// With the import, [github.com/docker/libnetwork/engine.Engine.EnsureNetwork] encrypts each new overlay network. In the legacy
+// API, a network also needs the driver option "encrypted".
 //
 // On a kernel without WireGuard, the dnet-wireguard executable must also be installed, next to the importing program or
 // in PATH.

@@ -65,10 +65,19 @@ func TestExample(t *testing.T) {
 	overlay := engine.WithDriver("overlay")
 	_, err := e.EnsureNetwork(ctx, "chosen", overlay, engine.WithOption("encrypted", "false"))
 	check(t, err)
+	unchosen, err := e.EnsureNetwork(ctx, "unchosen", overlay)
+	check(t, err)
+	if !e.Inside().Plan(unchosen).Encrypted {
+		t.Error("a network without a choice is plaintext")
+	}
+
+	// An earlier release, or the legacy API, has created this one.
+	_, err = e.Inside().CreateNetwork(ctx, engine.Network{Name: "unaware", Driver: "overlay", EnableIPv4: true})
+	check(t, err)
 	_, err = e.EnsureNetwork(ctx, "unaware", overlay)
 	check(t, err)
 	if text := log.String(); strings.Count(text, "is not encrypted") != 1 || !strings.Contains(text, "network=unaware") {
-		t.Errorf("want one warning, for the network without a choice:\n%s", text)
+		t.Errorf("want one warning, for the existing network without a choice:\n%s", text)
 	}
 	if _, err := e.EnsureNetwork(ctx, "unaware", overlay, engine.WithEncryption()); !errors.Is(err, engine.Exists) {
 		t.Errorf("asking for encryption of a plaintext network: got %v", err)

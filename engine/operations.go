@@ -10,7 +10,6 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/attach"
 	"github.com/docker/libnetwork/internal/plugin"
-	"github.com/docker/libnetwork/internal/registry"
 	"github.com/docker/libnetwork/internal/util/netconfig"
 )
 
@@ -43,18 +42,7 @@ func (e Inside) CreateNetwork(ctx context.Context, draft Network) (_ *Network, e
 	if err := e.createNetwork(ctx, n); err != nil {
 		return nil, named("create "+subject(core.OfNetwork(n)), err)
 	}
-	e.warnOfPlaintext(n)
 	return e.View().Network(n.ID), nil
-}
-
-// warnOfPlaintext warns if a program that imports package encryption has created an overlay network without choosing
-// whether to encrypt it. The program's author may believe that the import is enough.
-func (e *Engine) warnOfPlaintext(n *Network) {
-	nonSwarmOverlay := n.Driver == "overlay" && !n.Dynamic
-	if nonSwarmOverlay && registry.Encryption() != nil && !netconfig.HasOption(n, cnm.OptEncrypted) {
-		e.log.Warn("the overlay network is not encrypted; create it with engine.WithEncryption, or set its option encrypted to true or false",
-			"network", n.Name)
-	}
 }
 
 // createNetwork validates n, fills in its inherited settings, default options and scope, and commits it.

@@ -112,7 +112,7 @@ func run(ctx context.Context, config engine.Config, out io.Writer) error {
 		return err
 	}
 	// Make the network internal, so that it needs no gateway bridge, NAT or IP forwarding on the host.
-	n, err := e.EnsureNetwork(ctx, networkName, engine.WithDriver("overlay"), engine.WithInternal())
+	n, err := e.EnsureNetwork(ctx, networkName, engine.WithDriver("overlay"), engine.WithInternal(), engine.WithOption("encrypted", "false"))
 	if err != nil {
 		return err
 	}

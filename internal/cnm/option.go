@@ -55,7 +55,7 @@ const OptRoutes = "com.docker.network.routes"
 const OptEncrypted = "encrypted"
 
 // EncryptByDefault enables encryption for an overlay network that is about to be created, unless its options already
-// say whether to encrypt. The daemon's APIs call it; for Go callers encryption is off by default, as in Docker.
+// say whether to encrypt. Only the API of Docker's original libnetwork leaves encryption off by default.
 func EncryptByDefault(draft *Network) {
 	for name := range draft.Options {
 		if strings.EqualFold(name, OptEncrypted) {

@@ -187,7 +187,7 @@ func TestConnectionLimitOnEachPath(t *testing.T) {
 	config.SetAddress(kerneltest.HostIPv4)
 	h := newLimitedHost(t, config, 1)
 	second := fixture.Must[*engine.Network](t)(h.Engine.EnsureNetwork(t.Context(), "second"))
-	overlay := fixture.Must[*engine.Network](t)(h.Engine.EnsureNetwork(t.Context(), "overlay", engine.WithDriver("overlay")))
+	overlay := fixture.Must[*engine.Network](t)(h.Engine.EnsureNetwork(t.Context(), "overlay", engine.WithDriver("overlay"), engine.WithOption("encrypted", "false")))
 	peer, inSecond := h.add("peer", engine.WithNetwork(overlay)), h.add("second", engine.WithNetwork(second))
 	vip := fixture.Must[engine.Resolution](t)(h.Engine.Resolve(h.server.Sandbox().ID, "api")).Addresses
 	host := []netip.Addr{netip.MustParseAddr(kerneltest.HostIPv4), netip.MustParseAddr(kerneltest.HostIPv6)}

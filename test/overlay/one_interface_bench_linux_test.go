@@ -41,7 +41,7 @@ func newMeasured(b *testing.B, options ...engine.NetworkOption) *measured {
 		}
 		m.engine.Close()
 	})
-	m.network = fixture.Must[*engine.Network](b)(m.engine.EnsureNetwork(b.Context(), "app", append(options, engine.WithDriver("overlay"))...))
+	m.network = fixture.Must[*engine.Network](b)(m.engine.EnsureNetwork(b.Context(), "app", append([]engine.NetworkOption{engine.WithDriver("overlay"), engine.WithOption("encrypted", "false")}, options...)...))
 	m.container = fixture.Must[*engine.Container](b)(m.engine.AddContainer(b.Context(), "web", engine.WithNetwork(m.network), engine.Publish("8080:80"))).Namespace()
 	discard(b, m.container)
 	discard(b, m.Neighbor)

@@ -75,7 +75,7 @@ func (s *twoHosts) network(name string, options ...engine.NetworkOption) *engine
 
 func (s *twoHosts) overlay(name string, options ...engine.NetworkOption) *engine.Network {
 	s.T.Helper()
-	n := s.network(name, append(options, engine.WithDriver("overlay"))...)
+	n := s.network(name, append([]engine.NetworkOption{engine.WithDriver("overlay"), engine.WithOption("encrypted", "false")}, options...)...)
 	s.Network(s.controllers[1], name)
 	return n
 }
