@@ -49,13 +49,19 @@ func (p *planner) checkDockerPortSettings(services []string) {
 		for _, h := range p.Hosts {
 			taken := p.findTakenPorts(h, s)
 			p.checkFirewallOff(h, name, taken)
-			p.warnOfIPv6Clients(h, s, taken)
-
-			if !h.PortSettings.Known && !h.Unlisted && slices.ContainsFunc(taken, func(t takenPort) bool { return t.isNew }) {
-				p.Warn("%s: cannot read whether Docker has iptables off; "+
-					"if so, the ports that dnet publishes bypass the host's firewall", h.Name)
-			}
+			p.checkIPv6Clients(h, s, taken)
+			p.checkSettingsAreKnown(h, name, taken)
 		}
+	}
+}
+
+// checkSettingsAreKnown refuses a new port on a host whose dockerd may have its firewall rules or its proxy turned off.
+func (p *planner) checkSettingsAreKnown(h *survey.Facts, service string, taken []takenPort) {
+	i := slices.IndexFunc(taken, func(t takenPort) bool { return t.isNew })
+	if !h.PortSettings.Known && !h.Unlisted && i >= 0 {
+		p.Refuse("service %q: cannot read whether Docker on %s has iptables or userland-proxy off, in which case %s would be open wider "+
+			"than with Docker; let the login read dockerd's command line and configuration file, or, to open the port anyway, "+
+			"add to %s: service %[1]s: %[5]s", service, h.Name, taken[i], p.project.FileName(), project.OptBypassFirewall)
 	}
 }
 
@@ -89,13 +95,14 @@ func (p *planner) checkFirewallOff(h *survey.Facts, service string, taken []take
 		service, h.Name, h.PortSettings.FirewallOff(exposed[0].ipv6), lists.Join(ports), advice, p.project.FileName(), project.OptBypassFirewall)
 }
 
-// warnOfIPv6Clients warns if a port gets IPv6 clients for the first time. Without docker-proxy, Docker has none for a
-// container that lacks IPv6. The host's input rules still apply to them, so this is no refusal.
-func (p *planner) warnOfIPv6Clients(h *survey.Facts, s types.ServiceConfig, taken []takenPort) {
+// checkIPv6Clients refuses a port that would get IPv6 clients for the first time. Without docker-proxy, Docker has none for a
+// container that lacks IPv6.
+func (p *planner) checkIPv6Clients(h *survey.Facts, s types.ServiceConfig, taken []takenPort) {
 	i := slices.IndexFunc(taken, func(t takenPort) bool { return t.isNew && t.ipv6 && t.Address == "" })
 	if h.PortSettings.NoProxy && i >= 0 && !p.hasIPv6DefaultRoute(h, s) {
-		p.Warn("service %q: Docker on %s has userland-proxy off, so it serves no IPv6 clients, but %s will get them from dnet; "+
-			"to prevent that, publish the port at %s", s.Name, h.Name, taken[i], project.AnyIPv4)
+		p.Refuse("service %q: Docker on %s has userland-proxy off, so it serves no IPv6 clients, but %s would get them from dnet; "+
+			"to keep them out, publish the port at %s; to let them in, add to %s: service %[1]s: %[6]s",
+			s.Name, h.Name, taken[i], project.AnyIPv4, p.project.FileName(), project.OptBypassFirewall)
 	}
 }
 

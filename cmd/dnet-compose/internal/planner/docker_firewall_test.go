@@ -80,9 +80,11 @@ func TestDockerWithoutIPTables(t *testing.T) {
 		"ip6tables":               {off6, "9090:80", replicas, fresh, `refuse service "web": Docker on b has ip6tables off`},
 		"ip6tables, was IPv4":     {off6, "9090:80", replicas, deployed("9090:80/tcp"), `refuse service "web": Docker on b has ip6tables off`},
 		"ip6tables, IPv4 port":    {off6, "192.0.2.2:9090:80", replicas, fresh, ""},
-		"no proxy":                {noProxy, "9090:80", replicas, fresh, `refuse <nil>, warn [service "web": Docker on b has userland-proxy off`},
+		"no proxy":                {noProxy, "9090:80", replicas, fresh, `refuse service "web": Docker on b has userland-proxy off`},
 		"no proxy, its advice":    {noProxy, "0.0.0.0:9090:80", replicas, fresh, ""},
-		"unknown":                 {dockerapi.PortSettings{}, "9090:80", replicas, fresh, "refuse <nil>, warn [b: cannot read whether"},
+		"unknown":                 {dockerapi.PortSettings{}, "9090:80", replicas, fresh, `refuse service "web": cannot read whether Docker on b`},
+		"unknown, agreed":         {dockerapi.PortSettings{}, "9090:80", replicas + ";service web: bypass-firewall", fresh, ""},
+		"no proxy, agreed":        {noProxy, "9090:80", replicas + ";service web: bypass-firewall", fresh, ""},
 	} {
 		s := surveytest.NewSite()
 		s.A.Version = "0.10.0"
