@@ -35,6 +35,8 @@ type Endpoint struct {
 	ComposeProject string `json:"compose_project,omitempty"`
 	// ComposeService is the container's service in that project.
 	ComposeService string `json:"compose_service,omitempty"`
+	// ImageRights lists the rights that the container has from its image's labels, and loses when it is recreated.
+	ImageRights []ImageRight `json:"image_rights,omitempty"`
 	// Policies are the names of the network's policies that select the container.
 	Policies []string `json:"policies,omitempty"`
 	// Interface is the name of the interface in the sandbox.
@@ -185,4 +187,12 @@ type ServiceDelete struct {
 	Name string `json:"name,omitempty"`
 	// Force detaches the endpoint from its sandbox first.
 	Force bool `json:"force,omitempty"`
+}
+
+// ImageRight is a policy that allows traffic for a container only because of labels from the container's image.
+type ImageRight struct {
+	// Policy is the policy's name, as in NAME.NETWORK.
+	Policy string `json:"policy"`
+	// Labels has the image's labels that the policy selects, as in "app=web,tier=front".
+	Labels string `json:"labels"`
 }

@@ -15,6 +15,8 @@ type ImageLabels struct {
 	Keys  []string `json:"keys,omitempty"`
 	// Distrusted is true if the image's labels must not grant access in policies.
 	Distrusted bool `json:"distrusted,omitempty"`
+	// Kept is true if they grant access only because the container is older than the host's distrust of images.
+	Kept bool `json:"kept,omitempty"`
 }
 
 // distrustedPrefix is prepended to the keys of labels that come from an untrusted image. The prefix keeps such labels

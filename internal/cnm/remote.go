@@ -75,6 +75,8 @@ type RemoteEndpoint struct {
 	Backend bool `json:"backend,omitempty"`
 	// Rights is a hash of the names and labels by which policies and services match the endpoint; see [RightsOf].
 	Rights string `json:"rights,omitempty"`
+	// ImageRights is the container's [EndingImageRights].
+	ImageRights []ImageRight `json:"imageRights,omitempty"`
 	// Declared holds a service's creation time, labels and source file, which another host needs to take it over.
 	Declared Declaration `json:"declared,omitzero"`
 	// HostAccess is true if the endpoint connects a host's own processes to the network. It is deleted with the network.
@@ -141,5 +143,6 @@ func (p *RemoteEndpoint) samePorts(o *RemoteEndpoint) bool {
 
 func (p *RemoteEndpoint) sameBackend(o *RemoteEndpoint) bool {
 	return p.Backend == o.Backend && p.MemberOf == o.MemberOf && maps.Equal(p.Withheld, o.Withheld) && p.Reached4 == o.Reached4 && p.Reached6 == o.Reached6 &&
-		p.OtherPolicies == o.OtherPolicies && slices.Equal(p.NotListening, o.NotListening) && p.DNSRR == o.DNSRR
+		p.OtherPolicies == o.OtherPolicies && slices.Equal(p.NotListening, o.NotListening) && p.DNSRR == o.DNSRR &&
+		slices.Equal(p.ImageRights, o.ImageRights)
 }

@@ -68,7 +68,9 @@ type Dnet struct {
 	ServiceMask string
 	// Floating names the floating addresses that this host moves to itself with a command, as at a hosting provider.
 	Floating []RoutedAddress
-	// DistrustImageLabels prevents labels that a container inherits from its image from granting it access in policies.
+	// DistrustImageLabels prevents labels that a container inherits from its image from granting it access in policies,
+	// and hides them in the read-only Docker API. A file that omits it gets neither true nor false; see
+	// File.DistrustsNewImageLabels.
 	DistrustImageLabels bool
 	// DockerAPI makes the daemon serve a read-only Docker API that lists the containers of all hosts. The daemon then also
 	// shares all labels of this host's containers with the cluster.

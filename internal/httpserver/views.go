@@ -99,6 +99,13 @@ func composeServiceOf(labels map[string]string) (project, service string) {
 	return plaintext.Sanitize(labels["com.docker.compose.project"]), plaintext.Sanitize(labels["com.docker.compose.service"])
 }
 
+func imageRightsView(rights []cnm.ImageRight) (out []httpapi.ImageRight) {
+	for _, right := range rights {
+		out = append(out, httpapi.ImageRight{Policy: plaintext.Sanitize(right.Policy), Labels: plaintext.Sanitize(right.Labels)})
+	}
+	return out
+}
+
 func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 	v := s.engine.View()
 	out := httpapi.Endpoint{
@@ -113,6 +120,7 @@ func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 		out.Container, out.ContainerName = sb.ContainerID, cnm.RuntimeName(sb, []*engine.Endpoint{e})
 		labels := cnm.LabelsOf(e, sb)
 		out.ComposeProject, out.ComposeService = composeServiceOf(labels)
+		out.ImageRights = imageRightsView(cnm.EndingImageRights(v, sb))
 		if n := v.Network(e.NetworkID); n != nil && len(n.Policies) > 0 {
 			out.Policies = selecting(n, labels)
 		}

@@ -18,6 +18,9 @@ import (
 // sandbox, which is deleted whenever the container stops.
 type labelCacheDir string
 
+// newContainerMark is in the list of each file that a release after 0.10.0 has written. No label has this key.
+const newContainerMark = "\nnew"
+
 func (d labelCacheDir) load(id string) (keys []string, found bool) {
 	if cnm.CheckID(id) != nil {
 		return nil, false
@@ -33,7 +36,7 @@ func (d labelCacheDir) store(id string, keys []string) error {
 	if err := cnm.CheckID(id); err != nil {
 		return err
 	}
-	text, err := json.Marshal(keys)
+	text, err := json.Marshal(append(slices.Clip(keys), newContainerMark))
 	if err != nil {
 		return err
 	}
@@ -47,7 +50,7 @@ func (f *follower) fromImage(ctx context.Context, r *runtime, c listed) ([]strin
 		return nil, nil
 	}
 	if keys, found := r.labelCache.load(c.ID); found {
-		return keys, nil
+		return slices.DeleteFunc(keys, func(key string) bool { return key == newContainerMark }), nil
 	}
 
 	image, err := r.imageLabels(ctx, c.ImageID)
@@ -97,14 +100,41 @@ func imageRecord(labels map[string]string, keys []string, known, distrusted bool
 	return out
 }
 
-// applyTrust updates the sandboxes of running containers after the DistrustImages setting has changed. It does not need
+// hadRights reports whether a container is older than this host's distrust of images: it was running then, or release 0.10.0 or
+// earlier has seen it start.
+func (f *follower) hadRights(r *runtime, sb *cnm.Sandbox, id string) bool {
+	if !f.DistrustNewImages || sb.Runtime.Image.Kept {
+		return sb.Runtime.Image.Kept
+	}
+	keys, found := r.labelCache.load(id)
+	return found && !slices.Contains(keys, newContainerMark)
+}
+
+// judgeImage is like imageRecord, and decides by the settings whether the image is trusted.
+func (f *follower) judgeImage(labels map[string]string, keys []string, known, hadRights bool) cnm.ImageLabels {
+	if len(labels) == 0 {
+		return cnm.ImageLabels{}
+	}
+	return f.withTrust(imageRecord(labels, keys, known, false), hadRights)
+}
+
+func (f *follower) withTrust(image cnm.ImageLabels, hadRights bool) cnm.ImageLabels {
+	image.Kept = f.DistrustNewImages && hadRights
+	image.Distrusted = f.DistrustImages || (f.DistrustNewImages && !hadRights)
+	return image
+}
+
+// applyTrust updates the sandboxes of running containers after the settings for images have changed. It does not need
 // their runtimes to answer.
 func (f *follower) applyTrust(ctx context.Context) {
 	for _, sb := range f.Engine.View().Sandboxes() {
-		if len(sb.Runtime.Labels) == 0 || sb.Runtime.Image.Distrusted == f.DistrustImages {
+		was := sb.Runtime.Image
+		is := f.withTrust(was, !was.Distrusted)
+		if len(sb.Runtime.Labels) == 0 || (is.Distrusted == was.Distrusted && is.Kept == was.Kept) {
 			continue
 		}
-		err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Image.Distrusted = f.DistrustImages })
+
+		err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Image = is })
 		if err != nil && !errors.Is(err, cnm.NotFound) {
 			f.Log.Error("apply the setting distrustimagelabels", "container", sb.Called(), "error", err)
 		}

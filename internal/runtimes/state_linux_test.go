@@ -182,6 +182,36 @@ func TestDistrustedImageLabels(t *testing.T) {
 	}
 }
 
+// By default, an image's labels grant nothing, except to the containers that had these rights before.
+func TestOnlyOldContainersKeepImageRights(t *testing.T) {
+	h := newHost(t)
+	a := h.serveAPI()
+	a.image("plain", `"role": "none"`)
+	a.image("claims", `"role": "web"`)
+	a.container("db", "plain", ``, `"role": "db"`)
+	for _, name := range []string{"running", "stopped", "new"} {
+		a.container(name, "claims", ``, `"role": "web"`)
+	}
+	db, running := h.start("db"), h.start("running")
+	h.awaitMark("", db, running)
+
+	// Release 0.10.0 has written this file for a container that is stopped during the upgrade.
+	cache := filepath.Join(h.Config.DataDir, "image-labels", "podman")
+	ok(t, os.WriteFile(filepath.Join(cache, "id-stopped"), []byte(`["role"]`), 0o600))
+
+	h.follow(Options{Podman: h.socket, DistrustNewImages: true})
+	stopped, fresh := h.start("stopped"), h.start("new")
+	h.awaitMark("", stopped, fresh)
+	ok(t, h.WaitIdle(t.Context()))
+
+	for m, isOld := range map[member]bool{running: true, stopped: true, fresh: false} {
+		h.wantReach(m, db, isOld)
+		if rights := cnm.EndingImageRights(h.View(), h.sandboxOf(m)); (len(rights) == 1 && rights[0].Labels == "role=web") != isOld {
+			t.Errorf("%s will lose the rights %v", h.sandboxOf(m).Called(), rights)
+		}
+	}
+}
+
 // dockerHost plays Docker's side of the plugin protocol, on the network "app".
 type dockerHost struct {
 	*host

@@ -22,7 +22,7 @@ const (
 	rowServiceLabels  = "Labels declare a service and its health check"
 	rowPublishLabel   = "Labels publish a service"
 	rowLabelsReported = "Its labels work, or `doctor` says which do not"
-	rowImageRights    = "`doctor` finds rights that come from its image"
+	rowImageRights    = "`doctor` finds labels that come from its image"
 	rowHealthcheck    = "While its `HEALTHCHECK` fails, it gets no new connections"
 	rowPause          = "While it is paused, it gets no new connections"
 	rowVIPName        = "The service's name resolves to the VIP"
@@ -355,10 +355,10 @@ func doctorFindsKillSwitch(s *subject) error {
 // doctorFindsImageRights relies on the image's label origin=image, which "near" overrides.
 func doctorFindsImageRights(s *subject) error {
 	s.policy("image", "--to name=NAME --from origin=image --from origin=operator")
-	if err := s.soon("a finding", s.finds("runtimes", `"NAME": gains rights from policy "image.app" by the label "origin=image", which its image has`)); err != nil {
+	if err := s.soon("a finding", s.finds("runtimes", `"NAME": policy "image.app" grants it nothing, because it has the label "origin=image" from its image`)); err != nil {
 		return err
 	}
-	if s.finds("runtimes", `"near": gains rights`)() == nil {
+	if s.finds("runtimes", `"near": policy "image.app" grants it nothing`)() == nil {
 		return errors.New("doctor takes the label of near for its image's")
 	}
 	return nil

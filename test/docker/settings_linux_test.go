@@ -155,8 +155,14 @@ func (s *firewallSite) imageLabels() {
 	s.dockerDo("import", "--change", "LABEL role=updater", s.folder+"/rootfs.tar", "claims")
 	s.dockerDo("run", "--detach", "--name", "stranger", "--stop-timeout", "0", "--network", "shop", "claims", "sleep", "1000")
 	s.run("updater", "--network", "shop", "--label", "role=updater")
-	s.wantOutside("stranger", true)
+	s.awaitSays(`"stranger": policy "updater.shop" grants it nothing`, "doctor")
+	s.wantOutside("stranger", false)
+
+	s.end(&s.dnetd, syscall.SIGTERM)
+	ok(s.t, os.WriteFile(s.folder+"/trusting.toml", []byte("[dnet]\ndistrustimagelabels = false\n"), 0o600))
+	s.startDaemon("--plugin", "cluster", "--no-default-network", "--cfg-file", s.folder+"/trusting.toml")
 	s.awaitSays(`"stranger": gains rights from policy "updater.shop" by the label "role=updater"`, "doctor")
+	s.wantOutside("stranger", true)
 	if s.says(`"updater": gains`, "doctor") == nil {
 		s.t.Error("doctor names a container whose label the operator has set")
 	}

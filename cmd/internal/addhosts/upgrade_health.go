@@ -8,9 +8,11 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
@@ -78,7 +80,8 @@ func (o Options) checkHealth(ctx context.Context, h *host, expectedUp []string) 
 	return o.checkDoctor(ctx, h)
 }
 
-// checkDoctor returns the first error that "dnet doctor" finds on a host.
+// checkDoctor returns the first error that "dnet doctor" finds on a host. Without one, it names the containers that
+// depend on the labels of their images.
 func (o Options) checkDoctor(ctx context.Context, h *host) error {
 	// The exit code is also 1 if a finding is an error, so only the output tells whether the command has worked.
 	text, complaints, err := runScript(ctx, o.Shell, h.target, "dnet doctor --format json || true", nil)
@@ -94,6 +97,12 @@ func (o Options) checkDoctor(ctx context.Context, h *host) error {
 	for _, finding := range findings {
 		if finding.Level == httpapi.LevelError {
 			return fmt.Errorf("%s; see there: dnet doctor", finding.Message)
+		}
+	}
+
+	for _, finding := range findings {
+		if strings.HasSuffix(finding.Message, cnm.ImageRightsWillEnd) {
+			o.Notef("%s: %s; %s\n", h.name, finding.Message, finding.Fix)
 		}
 	}
 	return nil

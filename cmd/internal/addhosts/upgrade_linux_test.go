@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 const olderVersion = "0.6.0"
@@ -64,6 +66,17 @@ func TestUpgradeAndRepeat(t *testing.T) {
 	l.wantChanges("1 install", "1 restart", "2 install", "2 restart", "3 install", "3 restart")
 	if out := l.out.String(); strings.Count(out, "nothing to change") != 3 {
 		t.Errorf("the second run says:\n%s", out)
+	}
+}
+
+func TestUpgradeNamesRightsFromImages(t *testing.T) {
+	t.Parallel()
+	l, o := newOlderCluster(t)
+	l.write("host2/findings", `[{"level":"warning","message":"container web gains rights; `+cnm.ImageRightsWillEnd+`"}]`+"\n")
+
+	check(t, Upgrade(t.Context(), o))
+	if out := l.out.String(); !strings.Contains(out, "server2: container web gains rights") {
+		t.Errorf("the upgrade says:\n%s", out)
 	}
 }
 

@@ -102,6 +102,7 @@ func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 	planner.Add(plan.BeginDeployment{})
 	planner.planReconnects()
 	planner.planRollout(steps)
+	planner.checkImageRights()
 	planner.Add(afterRollout...)
 	planner.planRestartsAfterRollback()
 	planner.checkLogPorts()

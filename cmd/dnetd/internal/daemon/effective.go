@@ -60,6 +60,9 @@ func effective(cfg *configfile.File) []string {
 		dnet.Hosts = []string{settings.DefaultHost}
 	}
 	lines := slices.Concat(table("daemon", cfg.Daemon), []string{""}, table("dnet", dnet))
+	if i := slices.Index(lines, "distrustimagelabels = false"); i >= 0 && cfg.DistrustsNewImageLabels() {
+		lines[i] = "# distrustimagelabels is not set"
+	}
 	for i, client := range []configfile.Client{cfg.Scopes.Global.Client, cfg.Scopes.Local.Client} {
 		if client.Provider != "" {
 			lines = append(append(lines, ""), table([]string{"scopes.global.client", "scopes.local.client"}[i], client)...)

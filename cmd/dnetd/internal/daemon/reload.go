@@ -6,6 +6,7 @@ import (
 	"os"
 	"reflect"
 	"runtime/pprof"
+	"slices"
 	"strings"
 
 	"github.com/docker/libnetwork/internal/configfile"
@@ -49,6 +50,9 @@ func (d *daemon) reload() {
 	d.labels.Store(&fresh.Daemon.Labels)
 	d.level.Set(logLevel(fresh))
 	refused := unchangeable(d.config, fresh)
+	if d.config.DistrustsNewImageLabels() != fresh.DistrustsNewImageLabels() && !slices.Contains(refused, "dnet.distrustimagelabels") {
+		refused = append(refused, "dnet.distrustimagelabels")
+	}
 	if had != (certs != nil) {
 		// Turning TLS on or off needs a restart.
 		refused = append(refused, "dnet.tlscacert", "dnet.tlscert", "dnet.tlskey")
