@@ -42,6 +42,7 @@ func TestOnlyHostListensOnLoopback(t *testing.T) {
 func TestPortsStayOpenForASecondHost(t *testing.T) {
 	rig.RunDaemons(t, 2, func(c *rig.Cluster) {
 		hosts := form(c)
+		wantOpenPorts(c, "after the token was revoked", hosts[0], 3, 0)
 		hosts[1].PowerOff()
 		c.Advance(10 * time.Minute)
 		wantOpenPorts(c, "while the second host is off", hosts[0], 3, 0)

@@ -94,6 +94,7 @@ func TestInitJoinAndRotate(t *testing.T) {
 func TestExpiredTokenChangesNothing(t *testing.T) {
 	rig.RunDaemons(t, 1, func(c *rig.Cluster) {
 		first, late := form(c)[0], c.AddHost()
+		invite(c, first, time.Hour) // keeps the join port open
 		invitation, err := first.Membership().Invite(c.T.Context(), time.Minute, false)
 		must(c, err)
 		c.Advance(time.Minute)

@@ -59,10 +59,10 @@ func TestWhatAWorkerCanStillDo(t *testing.T) {
 }
 
 func readsRecords(s *site) {
-	ep := s.attach(s.other, engine.Endpoint{Name: "db", Labels: map[string]string{"team": "billing"}})
+	ep := s.attach(s.other, engine.Endpoint{Name: "db", Labels: map[string]string{"app": "billing"}})
 	await(s.c, "the labels", func() bool {
 		p := s.worker.Places(s.network.ID)[ep.ID]
-		return p != nil && p.Labels["team"] == "billing"
+		return p != nil && p.Labels["app"] == "billing"
 	})
 }
 

@@ -104,9 +104,8 @@ type Host struct {
 	Peers []netip.Addr `json:"peers,omitempty"`
 	// Learners are the addresses of the etcd members that do not vote yet.
 	Learners []netip.Addr `json:"learners,omitempty"`
-	// Alone is true if the cluster had no other host when this one last read the store. HadPeers is true once it has had one.
-	Alone    bool `json:"alone,omitempty"`
-	HadPeers bool `json:"had_peers,omitempty"`
+	// Alone is true if the cluster had no other host when this one last read the store.
+	Alone bool `json:"alone,omitempty"`
 	// Loopback is true if the host's servers listen only on loopback, because it is alone and has no valid join token.
 	Loopback bool `json:"loopback,omitempty"`
 	// Known is the newest etcd membership that this host has seen. An etcd member with an older or diverged membership refuses this

@@ -27,7 +27,7 @@ func (m *Manager) editHost(edit func(*membership.Host)) (*membership.Host, error
 	}
 	is := *was
 	edit(&is)
-	if is.Alone == was.Alone && is.HadPeers == was.HadPeers && is.Loopback == was.Loopback {
+	if is.Alone == was.Alone && is.Loopback == was.Loopback {
 		return was, nil
 	}
 
@@ -38,10 +38,10 @@ func (m *Manager) editHost(edit func(*membership.Host)) (*membership.Host, error
 	return &is, nil
 }
 
-// notePeer records that the cluster has another host, or is about to admit one.
+// notePeer records that the cluster has another host.
 func (m *Manager) notePeer() error {
-	_, err := m.editHost(func(h *membership.Host) { h.Alone, h.HadPeers = false, true })
-	return err
+	_, err := m.editHost(func(h *membership.Host) { h.Alone = false })
+	return errors.Join(err, m.dir.MarkPeers())
 }
 
 // isAlone reports whether this host is the only one that its cluster has admitted. all lists the etcd members.
@@ -96,6 +96,11 @@ func (r *reconciler) adjustPorts(ctx context.Context) error {
 	loopback := host.Alone && !r.dir.HasInvitations()
 	if loopback == host.Loopback {
 		return nil
+	}
+	if loopback { // a host may have joined since the last round
+		if alone, err := r.isAlone(ctx, nil); err != nil || !alone {
+			return err
+		}
 	}
 	if err := r.checkMoveOfPorts(host, loopback); err != nil {
 		return err
@@ -156,7 +161,7 @@ func (m *Manager) awaitPorts(ctx context.Context) error {
 // findNewAddress returns the address to which a host that has never had a peer must move, or the zero Addr if it has its old
 // address, or none yet.
 func (m *Manager) findNewAddress(host *membership.Host) netip.Addr {
-	if !host.Alone || host.HadPeers || host.Translated() {
+	if !host.Alone || m.dir.HadPeers() || host.Translated() {
 		return netip.Addr{}
 	}
 
