@@ -2,6 +2,7 @@ package rig_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -287,4 +288,36 @@ func TestTakenFloatingPortIsRefused(t *testing.T) {
 			l.T.Errorf("after two services have swapped their ports: %v", got)
 		}
 	})
+}
+
+// Two projects have shared the service "web". The later one gets a service of its own, one backend at a time.
+func TestRenamedServiceTakesOnlyItsOwnPortAlong(t *testing.T) {
+	for productionPort, holder := range map[uint16]string{8443: "dev-web", 8080: "web"} {
+		runPorts(t, func(l portLab, h1, h2 *rig.Host) {
+			ctx := l.T.Context()
+			start := func(h *rig.Host, project string, port uint16) *rig.Container {
+				c := h.MustAttach(l.shop, engine.Endpoint{Name: project + "-" + h.String(), Service: "web", IngressPorts: servicePorts(port)})
+				l.Advance(time.Second)
+				return c
+			}
+			production := start(h1, "production", productionPort)
+			staging := []*rig.Container{start(h1, "dev", 8080), start(h2, "dev", 8080)}
+
+			edit := func(c *rig.Container, project, service string) {
+				must(l.Cluster, c.Host.EditContainer(ctx, c.Sandbox, func(sb *cnm.Sandbox, members []*cnm.Endpoint) {
+					sb.Runtime.Labels = map[string]string{cnm.LabelComposeProject: project, "com.docker.compose.config-hash": "1"}
+					members[0].Service = service
+				}))
+				l.Advance(time.Second)
+			}
+			edit(production, "production", "web")
+			for _, service := range []string{"web", "dev-web"} {
+				for _, c := range staging {
+					edit(c, "dev", service)
+				}
+			}
+
+			l.wantHolder(fmt.Sprint("with production at port ", productionPort), holder)
+		})
+	}
 }

@@ -103,6 +103,9 @@ func (f *Feature) Claim(v *cnm.View, c *cnm.Change) ([]Conflict, error) {
 			claim.Kept = false
 			p.Is.PortClaims = append(p.Is.PortClaims, claim)
 		}
+		if takesPortsAlong(v, p) {
+			p.Is.PortClaims = append(p.Is.PortClaims, p.Was.PortClaims...)
+		}
 	}
 	outcome := newContest(f.everyService(v, c))
 	for _, p := range asking {
@@ -202,7 +205,7 @@ func (f *Feature) keep(outcome *contest, s *service, record *cnm.Endpoint, now i
 			continue
 		}
 		id := keptPort{record.ID, key}
-		if !needed && f.hasMoved(outcome, s, key) {
+		if !needed && (f.hasMoved(outcome, s, key) || outcome.isTakenAlong(s, key, parts[key], now)) {
 			continue
 		}
 		if !needed {
