@@ -18,6 +18,9 @@ func TestLinksNothingHeavy(t *testing.T) {
 		t.Fatalf("there are %d packages only", len(packages))
 	}
 	for _, path := range packages {
+		if path == "github.com/hashicorp/go-version" { // it needs only the standard library, and does nothing at the start
+			continue
+		}
 		for _, heavy := range []string{
 			"github.com/prometheus/", "github.com/spf13/", "google.golang.org/", "go.etcd.io/etcd/", "go.opentelemetry.io/",
 			"github.com/hashicorp/", "github.com/docker/libnetwork/internal/diag",
