@@ -88,7 +88,7 @@ func applicationFaults() []fault {
 	}, {
 		name: "two-projects", cause: "Two Compose projects have the same service on a shared network", undo: noRemote("a-pg-1 b-pg-1"),
 		do:   inOrder(remote("a-pg-1", project("a"), httpd), remote("b-pg-1", project("b"), httpd)),
-		told: []route{{"client", "pg:80", `"pg" belongs to several projects`}, {"a-pg-1", "cache:80", `it runs on host "host2"`}},
+		told: []route{{"client", "pg:80", `the name "pg" belongs to project a`}, {"a-pg-1", "cache:80", `it runs on host "host2"`}},
 	}, {
 		name: "stale-address", cause: "A proxy has a moved container's old address", undo: noExtra(),
 		do: inOrder(remote("extra", "", httpd), whySays(1, "client extra:80", ": arrives\n"), on(1, "echo "+address("extra")+" >/run/old"),
