@@ -49,7 +49,7 @@ func TestWrittenRuntimeHangsOrIsKilled(t *testing.T) {
 
 	shell(docker, "kill -STOP $(cat /run/dockerd.pid); kill -KILL "+pids["hung"])
 	must(l.awaitAnswers("hung", false))
-	shell(docker, "kill -CONT $(cat /run/dockerd.pid)")
+	must(docker.server.Dockerd.Process.Signal(syscall.SIGCONT)) // this is nsenter, which stops with dockerd, and resumes it
 
 	const containerd = "$(ps -o pid= --ppid $(cat /run/dockerd.pid) | head -n 1)"
 	shell(docker, "kill -STOP "+containerd+"; "+killWithParent("shimless"))
