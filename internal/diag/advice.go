@@ -53,10 +53,9 @@ func AcceptRA(link string) string {
 const FixSharedMAC = "re-create one of them with another MAC address, or without asking for one"
 
 // gatewayIPv6Cures names the two ways to give Docker's containers on an overlay network an IPv6 default route.
-const gatewayIPv6Cures = "re-create the network with the option " + cnm.OptOneInterface + "=true, with which docker ps shows no ports and host access is refused; " +
+const gatewayIPv6Cures = "re-create the network with the option " + cnm.OptOneInterface + "=true, with which docker ps shows no ports; " +
 	"or give the gateway IPv6, which changes every container that uses it, Swarm's too: stop those, and run: " +
-	"docker network rm docker_gwbridge && docker network create --ipv6 -o com.docker.network.bridge.name=docker_gwbridge " +
-	"-o com.docker.network.bridge.enable_icc=false docker_gwbridge"
+	"docker network rm docker_gwbridge && docker network create --ipv6 -o com.docker.network.bridge.name=docker_gwbridge docker_gwbridge"
 
 // LacksGateway6 reports whether an endpoint's network has IPv6, while the Docker bridge with its container's default route has none.
 func (s *Scene) LacksGateway6(ep *cnm.Endpoint) bool {

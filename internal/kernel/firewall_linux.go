@@ -38,6 +38,7 @@ type firewall struct {
 	wanted      wanted
 	ingress     ingress
 	floating    floating
+	isolation   isolation
 	transit     transit
 	docker      dockerRules
 

@@ -149,6 +149,7 @@ func (f *firewall) Restore(ctx context.Context) (int, error) {
 	if err != nil {
 		return 0, cnm.Wrap(op, err)
 	}
+	isolated, isolationErr := f.restoreIsolation(ctx)
 	changes, err := f.wanted.restore(ctx, filter) // restore the filter rules first, because containers are unprotected without them
 	if err != nil {
 		return 0, cnm.Wrap(op, err)
@@ -160,9 +161,9 @@ func (f *firewall) Restore(ctx context.Context) (int, error) {
 	if g, is := filter.(guarded); is {
 		err = cmp.Or(g.keepLead(ctx), err)
 	}
-	err = cmp.Or(transitErr, guardErr, f.syncDocker(ctx), err)
+	err = cmp.Or(isolationErr, transitErr, guardErr, f.syncDocker(ctx), err)
 	if len(changes) > 0 {
 		err = cmp.Or(f.zone.follow(ctx, changes), err)
 	}
-	return made + guards + len(changes), cnm.Wrap(op, err)
+	return made + guards + isolated + len(changes), cnm.Wrap(op, err)
 }

@@ -110,6 +110,8 @@ func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, n
 			overrun = overrun && links.scan(ctx) != nil
 			links.yield(ctx)
 			if rules {
+				// A new subnet may be that of the isolated bridge. The periodic comparison reports a failure.
+				_, _ = h.firewall.restoreIsolation(ctx)
 				h.followRules(ctx)
 			}
 			rules = false

@@ -147,7 +147,7 @@ func TestGatewayWithoutIPv6(t *testing.T) {
 
 	advice, _ := s.tryDnet("doctor")
 	s.dockerDo("kill", "www", "two")
-	for command := range strings.SplitSeq(regexp.MustCompile(`docker network rm .*`).FindString(advice), " && ") {
+	for command := range strings.SplitSeq(regexp.MustCompile(`docker network rm .* && .*`).FindString(advice), " && ") {
 		s.dockerDo(strings.Fields(strings.TrimPrefix(command, "docker"))...)
 	}
 	s.dockerDo("start", "two")

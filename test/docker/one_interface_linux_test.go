@@ -1,8 +1,10 @@
 package docker
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/miekg/dns"
@@ -46,4 +48,35 @@ func TestOneInterfaceMTUOfDockerContainers(t *testing.T) {
 	}
 	s.sh(s.Host, "ip link set "+kerneltest.LanLink+" mtu 1400")
 	wantOverlayMTU(1350)
+}
+
+// Policies must hold from a container's first instruction on, however many interfaces it has.
+func TestPoliciesHoldFromTheStart(t *testing.T) {
+	s := newGatewaySite(t)
+	kerneltest.Serve(t, s.Neighbor, "allowed", 7000)
+	kerneltest.Serve(t, s.Neighbor, "forbidden", 7001)
+
+	for name, option := range map[string]string{"dual": "one_interface=false", "single": "one_interface=true"} {
+		s.dnetDo("network", "create", "--driver", "overlay", "--opt", option, "--opt", "multicast=true", name)
+		s.dockerDo("network", "create", "-d", "cluster", "--ipam-driver", "null", "-o", "network="+name, name)
+		s.dnetDo("policy", "create", "in."+name, "--to", "role=db", "--from", "none")
+		s.dnetDo("policy", "create", "out."+name, "--egress", "--for", "role=db", "--allow", kerneltest.NeighborIPv4+":7000")
+
+		ctx, cancel := context.WithCancel(t.Context())
+		var knocks sync.WaitGroup
+		for _, host := range []string{kerneltest.HostIPv4, hostIPv6} {
+			knocks.Go(func() { s.knock(ctx, host+":9000") })
+		}
+		out, err := s.tryDocker("run", "--rm", "--network", name, "--label", "role=db", "--publish", "9000:80", image, "sh", "-c",
+			`httpd -p 80 -h /; busybox nc -w 2 $0 7001 </dev/null; busybox nc -w 20 $0 7000 </dev/null`, kerneltest.NeighborIPv4)
+		cancel()
+		knocks.Wait()
+		if strings.Contains(out, "forbidden") || !strings.Contains(out, "allowed") {
+			t.Errorf("on network %s, the container hears %q: %v", name, out, err)
+		}
+
+		s.run("open", "--network", name, "--publish", "9000:80")
+		s.awaitWeb(s.Neighbor, kerneltest.HostIPv4+":9000", "open")
+		s.dockerDo("rm", "--force", "open")
+	}
 }

@@ -133,9 +133,15 @@ func (x *examination) checkBridgeNetfilter() []complaint {
 	if x.Machine.Sysctls[diag.KeyBridged4] != "1" && x.Machine.Sysctls[diag.KeyBridged6] != "1" {
 		return nil
 	}
-	// Suggest no fix: Docker and Kubernetes rely on these sysctls to isolate containers on one bridge.
-	return []complaint{inform("", "bridged traffic also traverses the IP firewall (br_netfilter), which is slower and lets other programs' rules drop it; "+
-		"Docker needs this to keep containers apart")}
+
+	// Docker and Kubernetes may rely on these sysctls to isolate containers on one bridge, so only the operator can decide.
+	fix := ""
+	if _, found := x.Machine.Host.Link(cnm.GatewayNetwork); found {
+		fix = "Docker turns it on at each start for a network with enable_icc=false; if " + cnm.GatewayNetwork + " is the only one, " +
+			"remove it while its containers are stopped, and reboot: docker network rm " + cnm.GatewayNetwork
+	}
+	return []complaint{inform(fix, "bridged traffic also traverses the IP firewall (br_netfilter), which is slower and lets other programs' rules drop it; "+
+		"Docker may need this to keep containers apart")}
 }
 
 func (x *examination) checkForeignChains() []complaint {

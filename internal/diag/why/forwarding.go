@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
@@ -36,6 +37,13 @@ func (fw firewallCheck) checkForwardRules(out string) bool {
 		fw.trace.dropByRule(diag.PlaceHost,
 			"the network's containers are isolated from each other, even through published ports", rule.String(),
 			adviceEnableICC)
+		return false
+	}
+
+	staysOnGateway := out == cnm.GatewayNetwork && fw.packet.inLink == out
+	if staysOnGateway && !fw.packet.afterDNAT && !fw.packet.viaDockerPort {
+		fw.trace.drop(diag.PlaceHost, "the containers on Docker's gateway network reach only each other's published ports",
+			"connect by name, on a network that both containers are on")
 		return false
 	}
 

@@ -14,8 +14,13 @@ import (
 // called. Watch must be called on a thread in the filter's network namespace.
 func (f *Filter) Watch(ctx context.Context, notify, done func()) error {
 	return nftevents.Watch(ctx, f.portID, func(m nftevents.Message) bool {
-		return m.Kind != unix.NFT_MSG_NEWGEN && slices.ContainsFunc(f.layouts, func(l layout) bool {
-			return byte(l.table.Family) == m.Family && l.table.Name == m.Text(nftevents.AttributeTable)
+		if m.Kind == unix.NFT_MSG_NEWGEN {
+			return false
+		}
+
+		table := m.Text(nftevents.AttributeTable)
+		return table == IsolationTable || slices.ContainsFunc(f.layouts, func(l layout) bool {
+			return byte(l.table.Family) == m.Family && l.table.Name == table
 		})
 	}, notify, done)
 }

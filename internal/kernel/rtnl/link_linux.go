@@ -44,6 +44,8 @@ type Link struct {
 	// Drift lists the link options that no longer have the fixed value that we set. PortDrift does the same for bridge
 	// port options. The names are separated by spaces.
 	Drift, PortDrift string
+	// FiltersBridged is false for a bridge whose own options do not pass its frames to the IP firewall.
+	FiltersBridged bool
 	// Mode, Flag and VLANID are set for macvlan, ipvlan and VLAN links.
 	Mode, Flag netstate.Mode
 	VLANID     int
@@ -347,6 +349,7 @@ func (l *Link) parseAttribute(kind uint16, value []byte) {
 				l.Kind = text(a.value)
 			case nl.IFLA_INFO_DATA: // always follows IFLA_INFO_KIND
 				l.Drift = drifted(a.value, kindOptions(l.Kind))
+				l.FiltersBridged = l.Kind == string(netstate.Bridge) && drifted(a.value, filterOptions()) == ""
 				if l.Kind == string(netstate.VXLAN) {
 					l.Tunnel = parseTunnel(a.value)
 				} else {

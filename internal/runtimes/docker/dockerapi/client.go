@@ -6,6 +6,7 @@
 package dockerapi
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -34,7 +35,7 @@ var (
 	errStarting = errors.New("dockerd is still starting")
 )
 
-// Client sends GET requests to a Unix socket. They name no API version, so the runtime uses its default. It is safe for
+// Client sends requests to a Unix socket. They name no API version, so the runtime uses its default. It is safe for
 // concurrent use.
 type Client struct {
 	socket    string
@@ -120,6 +121,39 @@ func Get[T any](ctx context.Context, c *Client, path string) (out T, _ error) {
 		err = json.Unmarshal(text, &out)
 	}
 	return out, err
+}
+
+// Post sends a request with a JSON body, and discards the response.
+func Post[T any](ctx context.Context, c *Client, path string, body T) error {
+	text, err := json.Marshal(body)
+	if err != nil {
+		return err
+	}
+	return c.change(ctx, http.MethodPost, path, text)
+}
+
+// Delete deletes an object.
+func (c *Client) Delete(ctx context.Context, path string) error {
+	return c.change(ctx, http.MethodDelete, path, nil)
+}
+
+// change sends a request that changes something. Unlike Open, it fails while Docker starts.
+func (c *Client) change(ctx context.Context, method, path string, body []byte) error {
+	request, err := http.NewRequestWithContext(ctx, method, "http://runtime"+path, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Content-Type", "application/json")
+
+	reply, err := c.transport.RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	text, err := readAll(reply.Body)
+	if reply.StatusCode >= http.StatusMultipleChoices {
+		return fmt.Errorf("%s %s: %s: %.300s", method, path, reply.Status, bytes.TrimSpace(text))
+	}
+	return err
 }
 
 // AwaitShutdown blocks until Docker no longer accepts connections, or ctx is done. The caller must then close its event stream, which
