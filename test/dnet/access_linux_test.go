@@ -270,3 +270,63 @@ func TestPeer(t *testing.T) {
 		t.Errorf("peers are %q", out)
 	}
 }
+
+// With one interface, the host's route to the subnet also serves its own containers' outbound traffic and published ports.
+func TestHostAccessWithOneInterface(t *testing.T) {
+	beside(t, 2)
+	hosts := newCluster(t, 2)
+	m, other, client := hosts[0], hosts[1], outside(t, hosts[0])
+	m.dnet("network", "create", "--driver", "overlay", "--ipv6", "--opt", "one_interface=true", "--subnet", "10.77.0.0/24", "app")
+	m.dnet("service", "create", "--publish", "8081:80", "web.app")
+	m.backend("app", "one")
+	other.backend("app", "two")
+	targets := map[string]string{"one": m.address("app", "one") + ":80", "two": other.address("app", "two") + ":80"}
+	m.says("network update --host-access app", "why", "host", targets["two"])
+
+	m.dnet("network", "update", "--host-access", "app")
+	m.backend("app", "later")
+	wantAll := func() {
+		m.reachesByName(m.host, hostDNS, "web.app", "later", "one", "two")
+		for _, name := range []string{"one", "two", "later"} {
+			m.reachesByName(m.host, hostDNS, name+".app", name)
+		}
+		m.answeredBy(client, "192.0.2.1:8081", "later", "one", "two")
+		m.says("nothing", "repair", "--dry-run")
+	}
+	wantAll()
+	for _, name := range []string{"one", "two"} {
+		m.says("arrives", "why", "--format", "{{.Outcome}}", "host", name+".app:80")
+	}
+	kerneltest.Serve(t, client, "outside", 8090)
+	m.answeredBy(m.dnet("sandbox", "key", "later"), "192.0.2.50:8090", "outside")
+	run(t, client, "ip", "route", "add", "10.77.0.0/24", "via", "192.0.2.1")
+	for _, name := range []string{"one", "two"} {
+		if answer, err := kerneltest.Ask(client, "udp", targets[name], unanswered); err == nil {
+			t.Errorf("the LAN gets %q", answer)
+		}
+	}
+
+	m.loseNamespaces("dnet-host")
+	wantAll()
+
+	// The host's own container sees the gateway, and not the access sandbox.
+	m.dnet("policy", "create", "closed.app", "--to", "app=web", "--from", "none")
+	for _, name := range []string{"one", "two"} {
+		m.awaitSilence(m.host, targets[name])
+	}
+	m.dnet("policy", "create", "proxy.app", "--to", "app=web", "--from", "dnet.host=rack1", "--from", "10.77.0.1")
+	for _, name := range []string{"one", "two"} {
+		m.answeredBy(m.host, targets[name], name)
+	}
+
+	later := m.address("app", "later")
+	m.dnet("sandbox", "rm", "--force", "later")
+	if routes := run(t, m.host, "ip", "route"); strings.Contains(routes, later+" dev") {
+		t.Errorf("the route to a removed container stays:\n%s", routes)
+	}
+
+	m.dnet("network", "update", "--host-access=false", "app")
+	m.awaitSilence(m.host, targets["two"])
+	m.answeredBy(m.host, targets["one"], "one")
+	m.says("nothing", "repair", "--dry-run")
+}

@@ -31,6 +31,7 @@ type twoHosts struct {
 	engines     [2]engine.Inside
 	outside     string
 	shop        *engine.Network
+	encrypted   string
 }
 
 const outsideMachine = 2
@@ -46,7 +47,12 @@ func oneInterface() engine.NetworkOption { return engine.WithOption("one_interfa
 
 // newTwoHosts runs a shell script on each host before its engine starts.
 func newTwoHosts(t *testing.T, script string, options ...engine.NetworkOption) *twoHosts {
-	s := &twoHosts{Hosts: fixture.NewHosts(t, 3)}
+	return newTwoHostsEncrypting(t, script, "false", options...)
+}
+
+// newTwoHostsEncrypting is newTwoHosts with a value for the overlays' option "encrypted".
+func newTwoHostsEncrypting(t *testing.T, script, encrypted string, options ...engine.NetworkOption) *twoHosts {
+	s := &twoHosts{Hosts: fixture.NewHosts(t, 3), encrypted: encrypted}
 	s.Etcd, s.outside = storeserver.Etcd(t, nil), s.Each[outsideMachine].Host
 	addresses := s.Underlay()
 	for i := range s.Each {
@@ -75,7 +81,7 @@ func (s *twoHosts) network(name string, options ...engine.NetworkOption) *engine
 
 func (s *twoHosts) overlay(name string, options ...engine.NetworkOption) *engine.Network {
 	s.T.Helper()
-	n := s.network(name, append([]engine.NetworkOption{engine.WithDriver("overlay"), engine.WithOption("encrypted", "false")}, options...)...)
+	n := s.network(name, append([]engine.NetworkOption{engine.WithDriver("overlay"), engine.WithOption("encrypted", s.encrypted)}, options...)...)
 	s.Network(s.controllers[1], name)
 	return n
 }
@@ -178,7 +184,7 @@ func TestOneInterface(t *testing.T) {
 	if e := s.why(0, "host", pair[0].Addresses()[0], 80); e.Outcome != httpapi.OutcomeArrives {
 		t.Errorf("why, from the host to its own container: %+v", e)
 	}
-	if e := s.why(0, "host", pair[1].Addresses()[0], 80); e.Outcome != httpapi.OutcomeDropped || strings.Contains(e.Next, "host-access") {
+	if e := s.why(0, "host", pair[1].Addresses()[0], 80); e.Outcome != httpapi.OutcomeDropped || !strings.Contains(e.Next, "host-access") {
 		t.Errorf("why, from the host to another host's container: %+v", e)
 	}
 	s.wantLongDatagrams(pair)

@@ -65,7 +65,7 @@ func TestOneInterfaceLongDatagrams(t *testing.T) {
 					kerneltest.NeedWireGuard(t)
 				}
 				script := fmt.Sprintf("for f in /proc/sys/net/bridge/bridge-nf-call-ip*; do [ ! -e $f ] || echo %d >$f; done", bridged)
-				s := newTwoHosts(t, script, engine.WithOption("encrypted", encrypted))
+				s := newTwoHostsEncrypting(t, script, encrypted)
 				pair := s.startPair()
 				s.wantAllPaths(pair)
 				s.wantLongDatagrams(pair)
@@ -74,7 +74,7 @@ func TestOneInterfaceLongDatagrams(t *testing.T) {
 	}
 }
 
-// With these options the interface has the overlay's MTU, so clients need path MTU discovery.
+// On an unencrypted network with these options, the interface has the overlay's MTU, so clients need path MTU discovery.
 func TestOneInterfaceWithNarrowGateway(t *testing.T) {
 	kerneltest.NeedLong(t)
 	for option, value := range map[string]string{"multicast": "true", "com.docker.network.driver.mtu": "1450"} {
@@ -105,5 +105,21 @@ func TestOneInterfaceWithNarrowGateway(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Broadcasts and link-local multicasts ignore the MTU of the routes, so the tunnel must carry them whole.
+func TestOneInterfaceMulticastKeepsMTU(t *testing.T) {
+	kerneltest.NeedWireGuard(t)
+	s := newTwoHostsEncrypting(t, "", "true", engine.WithOption("multicast", "true"))
+	pair := s.startPair()
+	s.wantAllPaths(pair)
+	s.wantLongDatagrams(pair)
+
+	// Only the other host's container listens on these ports.
+	echo(t, pair[0].Namespace(), 83)
+	echoOn(t, pair[0].Namespace(), "udp4", 82) // an IPv6 socket gets only the IPv4 groups that it has joined
+	for _, all := range []string{"255.255.255.255:83", "10.64.15.255:83", "224.0.0.1:82", "[ff02::1]:83"} {
+		wantEveryEcho(t, pair[1].Namespace(), all, 1450, 4000)
 	}
 }

@@ -35,7 +35,11 @@ func (u *Underlay) readSubnets(ctx context.Context) ([]netip.Prefix, error) {
 func (u *Underlay) withoutOwn(subnets []netip.Prefix) []netip.Prefix {
 	networks := u.Core.View().Networks()
 	return slices.DeleteFunc(slices.Clone(subnets), func(p netip.Prefix) bool {
-		return slices.ContainsFunc(networks, func(n *cnm.Network) bool { return n.OneInterface() && cnm.PoolOf(n, p.Addr()).Prefix == p })
+		return slices.ContainsFunc(networks, func(n *cnm.Network) bool {
+			own := cnm.PoolOf(n, p.Addr()).Prefix
+			isRouteToContainer := n.HostAccess && own.IsValid() && p.IsSingleIP()
+			return n.OneInterface() && (own == p || isRouteToContainer)
+		})
 	})
 }
 

@@ -370,5 +370,6 @@ func (w *walk) dropIfPublishedDifferently() bool {
 func (w *walk) dropAtOneInterfaceNetwork(n *cnm.Network) {
 	what := fmt.Sprintf("%s is an address of network %q, on which each host reaches only its own containers",
 		w.packet.destination, n.Name)
-	w.trace.drop(diag.PlaceHost, what, adviseContainerSource(n.Name)+"; or publish the port")
+	w.trace.drop(diag.PlaceHost, what,
+		adviseContainerSource(n.Name)+"; or enable host access: "+shellcmd.Line("dnet network update --host-access", n.Name))
 }

@@ -57,7 +57,7 @@ func (f *Feature) reachOf(v *cnm.View, sb *cnm.Sandbox) (reach, error) {
 	}
 	for _, ep := range v.Members(sb.ID) {
 		if n := v.Network(ep.NetworkID); n != nil {
-			r.subnets, r.ipv6 = append(r.subnets, subnetsOf(n)...), r.ipv6 || n.EnableIPv6
+			r.subnets, r.ipv6 = append(r.subnets, routedPrefixes(n)...), r.ipv6 || n.EnableIPv6
 		}
 	}
 	parts, err := f.Attach.Sandbox(v, sb)
@@ -71,8 +71,9 @@ func (f *Feature) reachOf(v *cnm.View, sb *cnm.Sandbox) (reach, error) {
 }
 
 // Parts returns the desired kernel state for each access sandbox that the change affects: the links, addresses and
-// routes that connect the sandbox to the host or to a WireGuard peer.
+// routes that connect the sandbox to the host or to a WireGuard peer. It adds the routes that bypass the host's sandbox.
 func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, err error) {
+	out = localRoutes(v, c)
 	for _, id := range c.SandboxIDs() {
 		sb := v.Sandbox(id)
 		if sb == nil || sb.Access.Kind == "" {
