@@ -61,6 +61,9 @@ type Host struct {
 	MTU int `json:"mtu,omitempty"`
 	// PathMTU is the measured path MTU to this host from the one that served the request; zero if unknown.
 	PathMTU int `json:"pathMTU,omitempty"`
+	// Subnets lists the private IPv4 subnets that the host had routes to within the last 30 seconds; it is omitted if there
+	// are none.
+	Subnets *[]netip.Prefix `json:"subnets,omitempty"` // a pointer, like Floating
 	// Floating lists the floating addresses currently assigned to the host; it is omitted if there are none.
 	Floating *[]netip.Addr `json:"floating,omitempty"` // a pointer, so that Host values stay comparable with ==
 }

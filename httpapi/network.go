@@ -155,6 +155,9 @@ type NetworkCreate struct {
 
 	// IPv6Conf requests the IPv6 subnets.
 	IPv6Conf []IPAMConfig `json:"ipv6_configuration,omitempty"`
+	// PreferredSubnets are tried in order, if the request has no subnet of their IP family. The network gets the first one
+	// that is free on all hosts, or else an automatic subnet.
+	PreferredSubnets []netip.Prefix `json:"preferred_subnets,omitempty"`
 	// IPAMDriver selects the IPAM driver. Empty means the default.
 	IPAMDriver string `json:"ipam_driver,omitempty"`
 	// AddressSpace selects one of the IPAM driver's address spaces. Empty means the default.

@@ -79,6 +79,9 @@ type PoolRequest struct {
 	// Uncommon takes an automatic IPv4 pool from a range that clouds and other container software leave free, unless the
 	// address space has configured pools. It is for subnets that every host of a cluster gets a route to.
 	Uncommon bool
+	// Prefer lists subnets that an automatic pool takes before all others: the first one of its IP family that is free. Only
+	// the built-in driver reads it.
+	Prefer []netip.Prefix
 	// Holder names the requester, for error messages: `network "web"`.
 	Holder string
 	// Creating is true if the requesting network is being created. If another host already has a pool with the same

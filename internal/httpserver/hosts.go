@@ -148,6 +148,9 @@ func (s *Server) reachHosts(r *request, lastView bool) ([]httpapi.ReachHost, err
 			Store: slices.Contains(keepers, h.Address), Self: h.ID == s.engine.ID(), Format: h.Reads, Release: h.AnnouncedRelease(),
 			Status: states[h.ID].Status, Daemon: states[h.ID].Daemon, NAT: h.Reach != nil && h.Reach.NAT, MTU: h.MTU, Worker: h.Restricted,
 		}})
+		if len(h.Subnets) > 0 {
+			out[len(out)-1].Subnets = &h.Subnets
+		}
 	}
 	s.addPaths(out, hosts)
 	s.addFloating(out)

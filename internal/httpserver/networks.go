@@ -38,7 +38,7 @@ func (s *Server) createNetwork(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := s.engine.CreateNetwork(r.Context(), draft)
+	n, err := s.engine.CreateNetwork(cnm.PreferringSubnets(r.Context(), in.PreferredSubnets), draft)
 	if err != nil {
 		return nil, err
 	}

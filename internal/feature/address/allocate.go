@@ -132,7 +132,7 @@ func (a *allocator) allocateSubnet(ctx context.Context, conf cnm.PoolConfig, ipv
 	request := cnm.PoolRequest{
 		AddressSpace: n.IPAM.AddressSpace, Pool: conf.Pool, SubPool: conf.SubPool, IPv6: ipv6,
 		Holder: holder(n), Creating: true, Options: n.IPAM.Options, Segment: a.plan.Segment,
-		Uncommon: n.OneInterface() || prefersUncommon,
+		Uncommon: n.OneInterface() || prefersUncommon, Prefer: cnm.PreferredSubnets(ctx),
 	}
 
 	pool, err := a.pool(ctx, request)

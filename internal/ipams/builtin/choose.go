@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -15,6 +16,14 @@ func check(r cnm.PoolRequest) error {
 		prefix netip.Prefix
 	}{{"subnet", r.Pool}, {"address range", r.SubPool}} {
 		if err := checkPrefix(given.what, given.prefix); err != nil {
+			return err
+		}
+	}
+	for _, preferred := range r.Prefer {
+		if !preferred.IsValid() {
+			return cnm.E("", cnm.Invalid, errors.New("a preferred subnet is empty"))
+		}
+		if err := checkPrefix("preferred subnet", preferred); err != nil {
 			return err
 		}
 	}
@@ -71,6 +80,15 @@ func (m *IPAM) automaticPool(s *space, r cnm.PoolRequest) (netip.Prefix, error) 
 	avoid := prefixesOf(append(m.neverUse[:len(m.neverUse):len(m.neverUse)], r.Avoid...)...)
 	// Local and global networks share the host, so avoid the pools of both spaces.
 	obstacles := []prefixes{m.local.allocated, m.global.allocated, avoid}
+	for _, preferred := range r.Prefer {
+		if r.Pool.IsValid() || preferred.Addr().Is6() != ipv6 { // a valid pool asks for a size
+			continue
+		}
+		if prefix, ok := cut(preferred, preferred.Bits(), obstacles); ok {
+			return prefix, nil
+		}
+	}
+
 	bases := s.bases
 	if r.Uncommon {
 		bases = s.uncommon
