@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // follow runs the numbered commands that dnet compose has printed in output.
@@ -31,8 +32,9 @@ func TestAdvice(t *testing.T) {
 	p.run(`touch file; docker compose up --detach; docker compose exec one sh -c 'echo kept >/anonymous/x'
 		docker compose exec db sh -c 'echo volume >/data/x; chown 7 /data/x; echo directory >/dir/x; echo file >/file'`)
 	p.place("host1", "host2 two")
-	p.follow(p.fails("SHELL_OF_DB=false dnet compose up --yes", "to go back to Docker's bridge"), 3)
+	p.follow(p.fails("SHELL_OF_DB=false dnet compose up --yes", "to go back to Docker's bridge"), 5)
 	p.run("docker network inspect --format {{.Driver}} advice_default; docker exec advice-one-1 sh -ec 'cat /anonymous/x; wget -qO- db'", "bridge\nkept\ndb/")
+	p.run("docker exec advice-one-1 ping -c 1 -W 5 " + testhost.Router) // the overlay has given the subnet back
 	p.runs("db one two|")
 
 	p.run("dnet compose up --yes")

@@ -105,10 +105,11 @@ func (p project) fixed() {
 	p.run("dnet compose up --force-recreate dns; dnet compose exec panel wget -qO- 172.29.0.2", "changed: host3;", "dns/")
 	p.run("docker compose up -d")
 	p.runs("client|panel vpn|dns")
-	p.run("{ echo; echo 'network default: one_interface'; } >>compose.hosts")
+	p.run("dnet compose exec dns ip route", "default via 172.29.0.1 ")
+	p.run("{ echo; echo 'network default: two_interfaces'; } >>compose.hosts")
 	p.fails("dnet compose up", "first run: dnet compose down")
 	p.down()
-	p.run("dnet compose up; dnet compose exec dns ip route", "default via 172.29.0.1 ")
+	p.run("dnet compose up; dnet compose exec dns ip route", "dev eth1")
 	p.down()
 }
 

@@ -128,7 +128,7 @@ func (j *job) printLines(ctx context.Context, format string) error {
 // printTable prints the containers of all hosts as one table. It prints the rows that it can get, and returns the
 // errors for the rest.
 func (j *job) printTable(ctx context.Context) error {
-	lists, err := j.readLists(ctx, j.fleet.Hosts, "json")
+	lists, err := j.readLists(ctx, j.fleet.ListWithOwnPorts(), "json")
 
 	shortensIDs := console.IsTerminal(j.Stdout) && !j.options.NoTrunc // scripts may read the piped table
 
@@ -149,7 +149,7 @@ func (j *job) printTable(ctx context.Context) error {
 }
 
 // formatRow converts a line of "docker compose ps --format=json" to a row of the table. Docker does not know the ports
-// that dnet publishes, so they are added from the container's label.
+// of a dnet service, so they are added from the container's label.
 func formatRow(h *fleet.Host, line string, shortensIDs bool) ([]string, error) {
 	var entry struct{ Name, Image, Service, Status, Ports string }
 	if err := json.Unmarshal([]byte(line), &entry); err != nil {

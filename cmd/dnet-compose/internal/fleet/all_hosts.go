@@ -6,9 +6,11 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/multihost"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -41,14 +43,34 @@ func (f *Fleet) NewVirtualHost(name string, transport http.RoundTripper) *Host {
 
 // ListWithPublishedPorts returns a virtual host for each host that has answered. Unlike Docker, it also reports the ports that
 // dnet publishes for a container.
-func (f *Fleet) ListWithPublishedPorts() []*Host {
+func (f *Fleet) ListWithPublishedPorts() []*Host { return f.listWithPorts(multihost.Config{}) }
+
+// ListWithOwnPorts is like ListWithPublishedPorts, but leaves out the ports of a container's dnet service.
+func (f *Fleet) ListWithOwnPorts() []*Host {
+	return f.listWithPorts(multihost.Config{OmitsServicePorts: true})
+}
+
+func (f *Fleet) listWithPorts(config multihost.Config) []*Host {
 	var virtualHosts []*Host
 	for _, h := range f.Hosts {
-		docker := multihost.New(multihost.Config{Hosts: []multihost.Host{{Name: h.Name, Transport: h.Gate}}})
-		virtualHosts = append(virtualHosts, f.NewVirtualHost(h.Name, docker))
+		config.Hosts = []multihost.Host{{Name: h.Name, Transport: h.Gate, ListEndpoints: h.listEndpoints}}
+		virtualHosts = append(virtualHosts, f.NewVirtualHost(h.Name, multihost.New(config)))
 	}
 
 	return virtualHosts
+}
+
+// listEndpoints returns the endpoints of the host's daemon, or nil if that does not answer. Docker's lists must work without it.
+func (h *Host) listEndpoints(ctx context.Context) []httpapi.Endpoint {
+	if h.IsDaemonSilent {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, OptionalTimeout)
+	defer cancel()
+	endpoints, _ := h.Link.Daemon.Endpoints(ctx, client.EndpointFilter{})
+
+	return endpoints
 }
 
 // ListLocalFirst returns the hosts that have answered, with this machine first.
@@ -82,7 +104,7 @@ func (f *Fleet) WithMergedHost(p *project.Project, filter ContainerFilter, use f
 	}
 	for _, h := range f.ListLocalFirst() {
 		transport := signalGate{host: h, withdrawer: f.withdrawer}
-		config.Hosts = append(config.Hosts, multihost.Host{Name: h.Name, Transport: transport, SSHCommand: h.SSHPrefix()})
+		config.Hosts = append(config.Hosts, multihost.Host{Name: h.Name, Transport: transport, SSHCommand: h.SSHPrefix(), ListEndpoints: h.listEndpoints})
 	}
 
 	docker := multihost.New(config)

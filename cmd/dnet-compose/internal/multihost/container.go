@@ -58,7 +58,7 @@ func (d *Docker) rewriteDetails(r *http.Request, c container, reply *http.Respon
 	}
 	setField(details, "Id", c.id)
 	setField(details, "Name", "/"+d.displayName(c.host, c.name))
-	addInspectedPorts(c, details)
+	addInspectedPorts(r.Context(), c, details)
 	return jsonReply(r, reply.StatusCode, details)
 }
 

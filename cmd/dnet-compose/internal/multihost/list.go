@@ -87,6 +87,8 @@ func (d *Docker) listContainers(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 
+	endpoints := readEndpoints(r.Context(), containers)
+
 	var matching []container
 	for _, c := range containers {
 		// Setting a field again drops other spellings of its key, so the client sees the values that were checked.
@@ -94,7 +96,7 @@ func (d *Docker) listContainers(r *http.Request) (*http.Response, error) {
 		setField(c.entry, "Id", c.id)
 		setField(c.entry, "Labels", c.labels)
 		setField(c.entry, "Names", []string{"/" + name})
-		addListedPorts(c)
+		d.addListedPorts(c, endpoints[c.host])
 
 		hasPorts, err := query.filters.matchesPorts(field[[]port](c.entry, "Ports"))
 		if err != nil {

@@ -6,6 +6,7 @@
 package multihost
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -13,6 +14,8 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+
+	"github.com/docker/libnetwork/httpapi"
 )
 
 // Host is one Docker daemon.
@@ -22,6 +25,8 @@ type Host struct {
 	Transport http.RoundTripper
 	// SSHCommand is the start of a command line that runs a program on the host. It is empty for the local host.
 	SSHCommand string
+	// ListEndpoints returns the endpoints of the host's dnet daemon, or nil if that does not answer. It may be nil.
+	ListEndpoints func(context.Context) []httpapi.Endpoint
 }
 
 // Config describes the hosts. Each of its functions may be nil.
@@ -30,6 +35,8 @@ type Config struct {
 	Hosts []Host
 	// KeepsHostOrder lists containers in that order, and not the newest first.
 	KeepsHostOrder bool
+	// OmitsServicePorts leaves the ports of dnet's services out of the list of containers.
+	OmitsServicePorts bool
 	// Local is the Docker that gets the requests about images. Without it, images can only be inspected.
 	Local http.RoundTripper
 	// Incomplete is true if there are further hosts, which could not be reached.

@@ -1,12 +1,11 @@
 package netplan
 
 import (
+	"fmt"
 	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
@@ -20,7 +19,7 @@ import (
 const (
 	// usualBridge is the subnet that Docker gives to a host's first project.
 	usualBridge = "172.18.0.0/16"
-	// usualPool and usualPool6 contain an overlay's subnets, unless the daemon has pools of its own.
+	// usualPool and usualPool6 contain an overlay's subnets, if none of the preferred ones is free.
 	usualPool, usualPool6 = "10.64.0.0/12", "fd00::/8"
 )
 
@@ -33,7 +32,7 @@ var addressText = regexp.MustCompile(`(\d+(\.\d+){3}|\b[[:xdigit:]]{4}(:[[:xdigi
 // one_interface, it goes through a gateway on the overlay itself.
 func (p *Planner) warnOfIPv6(key string) {
 	n := p.project.Model.Networks[key]
-	if !project.HasIPv6(n) || n.Internal || p.project.HasNetworkOption(key, cnm.OptOneInterface) {
+	if !project.HasIPv6(n) || n.Internal || p.overrides.HasOneInterface(key) {
 		return
 	}
 
@@ -71,16 +70,20 @@ func (p *Planner) bridgeSubnets(name string) (subnets []netip.Prefix) {
 // warnOfSubnets tells the user which subnets change when a bridge network becomes an overlay, and warns of environment
 // variables that name the old ones.
 func (p *Planner) warnOfSubnets(key string, create httpapi.NetworkCreate) {
-	newSubnets := requestedSubnets(create)
+	newSubnets := expectedSubnets(create)
 	existing := p.clusterNetwork(create.Name)
 	if existing != nil {
 		newSubnets = poolsOf(*existing)
 	}
 
 	oldSubnets := p.bridgeSubnets(create.Name)
-	isNewNetwork := len(oldSubnets) == 0 && existing == nil
-	if isNewNetwork && len(newSubnets) == 0 { // the file may have been written for Docker's bridge
-		p.warnOfTrustedRanges(key, netip.MustParsePrefix(usualBridge), netip.MustParsePrefix(usualPool))
+	isAutomatic := existing == nil && len(requestedSubnets(create)) == 0
+	if isAutomatic && len(oldSubnets) == 0 {
+		oldSubnets = p.Record.SubnetsOf(create.Name)
+	}
+	if isAutomatic && len(oldSubnets) == 0 { // the file may have been written for Docker's bridge
+		to, _ := predictSubnet(newSubnets, true)
+		p.warnOfTrustedRanges(key, netip.MustParsePrefix(usualBridge), to)
 	}
 
 	for _, from := range oldSubnets {
@@ -89,8 +92,11 @@ func (p *Planner) warnOfSubnets(key string, create httpapi.NetworkCreate) {
 		}
 
 		to, description := predictSubnet(newSubnets, from.Addr().Is4())
-		p.Note("network %q moves from %s to %s; to keep its subnet, give it in the Compose file: "+
-			"ipam: {config: [{subnet: %[2]q}]}", key, from, description)
+		detail := fmt.Sprintf("; to keep its subnet, give it in the Compose file: ipam: {config: [{subnet: %q}]}", from)
+		if host := p.FindHostWithRoute(p.project, from); host != "" {
+			detail = ", because " + host + " has another route to that subnet"
+		}
+		p.Note("network %q moves from %s to %s%s", key, from, description, detail)
 		p.warnOfTrustedRanges(key, from, to)
 	}
 }
@@ -126,7 +132,7 @@ func (p *Planner) warnOfTrustedRanges(key string, oldSubnet, newSubnet netip.Pre
 			continue
 		}
 
-		environment := p.environmentOf(name)
+		environment := p.project.EnvironmentOf(name)
 		for _, variable := range lists.SortedKeys(environment) {
 			value := environment[variable]
 			if value == nil { // the variable is listed, but not set
@@ -141,18 +147,6 @@ func (p *Planner) warnOfTrustedRanges(key string, oldSubnet, newSubnet netip.Pre
 			}
 		}
 	}
-}
-
-// environmentOf returns a service's variables, including those of its env_file.
-func (p *Planner) environmentOf(service string) types.MappingWithEquals {
-	s := p.project.Services[service]
-	selected := types.Project{Services: types.Services{service: s}, Environment: p.project.Model.Environment}
-
-	resolved, err := selected.WithServicesEnvironmentResolved(true)
-	if err != nil { // Compose reports that, if it starts the service
-		return s.Environment
-	}
-	return resolved.Services[service].Environment
 }
 
 // findRanges returns the subnets and addresses in a text.

@@ -51,7 +51,7 @@ volumes: {data: , cache: }`
 	front, back := second.Networks["front"], second.Networks["back"]
 	projecttest.Prints(t, "front", fmt.Sprint(front.Driver, front.DriverOpts, front.Labels), "dnetmap[driver:overlay multicast:true network:app_front one_interface:true] map[key:hunter2]")
 	projecttest.Prints(t, "back", fmt.Sprintf("%t %s %s %v", back.Internal, back.DriverOpts["subnet"], back.Ipam.Driver, back.Ipam.Config), "true 10.1.0.0/24,fd00::/64 null []")
-	fixed, own := p.NetworkOf("back")
+	fixed, own := p.NetworkOf("back", false)
 	projecttest.Prints(t, "the ranges", fmt.Sprint(own, fixed.IPv4Conf, fixed.IPv6Conf, fixed.DriverOpts),
 		"true [{10.1.0.0/24 10.1.0.128/25  map[]}] [{fd00::/64 fd00::1:0/112  map[]}] map[encrypted:true multicast:true]")
 

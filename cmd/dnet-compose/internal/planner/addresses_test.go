@@ -11,7 +11,8 @@ import (
 func TestTrustedRanges(t *testing.T) {
 	const kept = "ipam: {config: [{subnet: 172.20.0.0/16}]}"
 	for _, test := range []struct{ value, network, want string }{
-		{value: "172.16.0.0/12", want: `warn [service "web": TRUSTED names 172.16.0.0/12, but`},
+		{value: "172.16.0.0/12"},
+		{value: "172.20.0.0/16", want: `warn [service "web": TRUSTED names 172.20.0.0/16, but`},
 		{value: "127.0.0.1, 172.20.0.0/24 10.0.0.0/16", want: "TRUSTED names 172.20.0.0/24, but"},
 		{value: "http://me:secret@172.20.0.1:80/", want: "TRUSTED names 172.20.0.1/32, but"},
 		{value: "[fd12:1::/64]", want: "TRUSTED names fd12:1::/64, but"},
@@ -19,7 +20,7 @@ func TestTrustedRanges(t *testing.T) {
 		{value: "0.0.0.0/0 ::/0"},
 		{value: "192.168.0.0/16 1.2.3"},
 		{value: "172.16.0.0/12", network: kept},
-		{want: `network "default" moves from 172.20.0.0/16 to a subnet of the cluster's pool`},
+		{want: `network "default" moves from 172.20.0.0/16 to 172.16.`},
 	} {
 		s := surveytest.NewSite()
 		pools := []survey.Pool{{Subnet: "172.20.0.0/16"}, {Subnet: "fd12:1::/64"}}
@@ -27,7 +28,7 @@ func TestTrustedRanges(t *testing.T) {
 
 		model := projecttest.Load(t, "services: {web: {image: x, environment: {UNSET: , TRUSTED: '"+test.value+"'}}}\n"+
 			"networks: {default: {"+test.network+"}}")
-		wantVerdict(t, test.value, surveytest.Place(t, model, "a;b"), s, test.want)
+		wantVerdict(t, test.value, surveytest.Place(t, model, "a;b;network default: two_interfaces"), s, test.want)
 	}
 }
 
@@ -37,10 +38,10 @@ func TestLossOfOutboundIPv6(t *testing.T) {
 	s := surveytest.NewSite()
 	s.A.Networks = []survey.Network{{Name: "docker_gwbridge", EnableIPv6: true}}
 
-	wantVerdict(t, "two interfaces", surveytest.Place(t, model, "a web;b web"), s,
+	wantVerdict(t, "two interfaces", surveytest.Place(t, model, "a web;b web;network default: two_interfaces"), s,
 		"its containers on b lose outbound IPv6; to keep it, add to compose.hosts: "+line)
-	wantVerdict(t, "one interface", surveytest.Place(t, model, "a web;b web;"+line), s, "")
+	wantVerdict(t, "one interface", surveytest.Place(t, model, "a web;b web"), s, "")
 
 	deployOverlay(s.B)
-	wantVerdict(t, "deployed", surveytest.Place(t, model, "a web;b web"), s, "")
+	wantVerdict(t, "deployed", surveytest.Place(t, model, "a web;b web;network default: two_interfaces"), s, "")
 }

@@ -82,7 +82,7 @@ func (p *planner) checkFirewallOff(h *survey.Facts, service string, taken []take
 	for _, t := range exposed {
 		lists.AddOnce(&ports, t.String())
 		if t.network != "" {
-			advice = fmt.Sprintf("use a plain overlay instead of network %q, on which dnet publishes all ports, and give replicas' ports mode: host", t.network)
+			advice = fmt.Sprintf("use an overlay with two interfaces instead of network %q, on which dnet publishes all ports, and give replicas' ports mode: host", t.network)
 		}
 	}
 	const mostPorts = 5 // a range has an entry for each port
@@ -147,7 +147,7 @@ func (p *planner) findPublishingNetwork(h *survey.Facts, s types.ServiceConfig) 
 		}
 
 		isLocalBridge := n.Driver == project.DriverPlugin && n.OverlayName() == "" && cmp.Or(n.Options["driver"], "bridge") == "bridge"
-		hasOneInterface := p.project.HasNetworkOption(key, cnm.OptOneInterface) || n.Options[cnm.OptOneInterface] != ""
+		hasOneInterface := p.overrides.HasOneInterface(key) || n.Options[cnm.OptOneInterface] != ""
 		if !n.Internal && (isLocalBridge || hasOneInterface) {
 			return key
 		}

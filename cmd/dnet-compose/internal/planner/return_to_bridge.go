@@ -31,21 +31,14 @@ func (p *planner) planReturnToBridge() {
 		p.ReturnToBridge = append(p.ReturnToBridge, lists.CommandLine("mv", hostsFile, hostsFile+".off")+" && "+versions.ForgetCommand(p.project.Name))
 	}
 
+	up := []string{"up", "--detach"}
+	if keepsContainers {
+		p.ReturnToBridge = append(p.ReturnToBridge, p.listOverlayRemovals()...)
+		up = append(up, "--force-recreate")
+	}
+
 	for _, name := range hosts {
 		h := p.FindHost(name)
-		up := []string{"up", "--detach"}
-
-		if keepsContainers {
-			// "stop" leaves the overlays, which have taken the bridges' names. Remove them, so that Compose creates
-			// bridges again.
-			remove := []string{"docker", "network", "rm", "--force"}
-			for _, n := range p.networks.Bridges[name] {
-				remove = append(remove, n.Name)
-			}
-			p.ReturnToBridge = append(p.ReturnToBridge, survey.CommandOn(h, lists.CommandLine(remove...)))
-			up = append(up, "--force-recreate")
-		}
-
 		if compose := p.composeOnHostCommand(h); compose != nil {
 			p.ReturnToBridge = append(p.ReturnToBridge, survey.CommandOn(h, lists.CommandLine(append(compose, up...)...)))
 			continue
@@ -54,6 +47,37 @@ func (p *planner) planReturnToBridge() {
 		compose := p.plainComposeCommand(h, keepsContainers) // only down deletes the override
 		p.ReturnToBridge = append(p.ReturnToBridge, lists.CommandLine(append(compose, up...)...))
 	}
+}
+
+// listOverlayRemovals returns the commands that remove what "stop" leaves in the bridges' way. The overlays have taken their
+// names in Docker. An overlay with one interface also has its bridge's subnet, so it must leave the whole cluster.
+func (p *planner) listOverlayRemovals() (commands []string) {
+	keys := lists.Filter(lists.SortedKeys(p.overrides.Overlays), func(key string) bool {
+		return p.project.ConvertsToOverlay(key) && p.overrides.HasOneInterface(key)
+	})
+
+	for _, h := range p.ListedHosts() {
+		if bridges := p.networks.Bridges[h.Name]; len(bridges) > 0 {
+			names := lists.Map(bridges, func(n survey.Network) string { return n.Name })
+			remove := append([]string{"docker", "network", "rm", "--force"}, names...)
+			commands = append(commands, survey.CommandOn(h, lists.CommandLine(remove...)))
+		} else if len(keys) > 0 { // its containers are from the failed move
+			const skipOverride = true
+			commands = append(commands, lists.CommandLine(append(p.plainComposeCommand(h, skipOverride), "down")...))
+		}
+	}
+	if len(keys) == 0 {
+		return commands
+	}
+
+	overlays := lists.Map(keys, func(key string) string { return p.overrides.Overlays[key] })
+	for _, r := range p.overrides.ListReservations(p.Services) {
+		if slices.Contains(overlays, r.Network) {
+			commands = append(commands, p.Cluster.Command("service rm", r.Service+"."+r.Network))
+		}
+	}
+
+	return append(commands, p.Cluster.Command("network rm", overlays...))
 }
 
 // hasAnonymousVolume reports whether a container of the project on a host mounts a volume that the Compose file does

@@ -104,7 +104,7 @@ func TestUpKeepsItsClaimsCurrent(t *testing.T) {
 		claims []httpapi.NameClaim
 		want   string
 	}{
-		"no namesake": {withOwnNetwork, nil, "claim the name web on network shop_default"},
+		"no namesake": {withOwnNetwork, nil, "create a network; claim the name web on network shop_default"},
 		"a namesake of a service on its own network": {
 			withOwnNetwork, []httpapi.NameClaim{{Name: "db", Projects: []string{"shop"}}, {Name: "web", Projects: []string{"app"}}},
 			"create a network; claim the name db on network app_default; claim the name web on network app_default",

@@ -3,14 +3,18 @@ package recorder
 import (
 	"context"
 	"errors"
+	"maps"
+	"net/netip"
 	"slices"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/dataplan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/record"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
+	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -27,7 +31,7 @@ type Down struct {
 	isDeployed bool
 }
 
-// BeginDown records where the data is, before the containers go. It leaves no record of a project that dnet compose has
+// BeginDown records where the data is and which subnets the networks have, before the containers go. It leaves no record of a project that dnet compose has
 // not deployed.
 func BeginDown(ctx context.Context, store *record.Store, f *fleet.Fleet, p *project.Project, found survey.Survey) *Down {
 	isRecorded := store.IsWritable() && (store.Record.Outline != nil || len(store.Record.Services) > 0)
@@ -44,12 +48,27 @@ func BeginDown(ctx context.Context, store *record.Store, f *fleet.Fleet, p *proj
 
 	store.Record.HasNotices = true
 	store.Record.Data = d.copies
+	store.Record.Subnets = listSubnets(p, found, store.Record)
 	if store.Record.Outline == nil {
 		store.UpdateOutline()
 	}
 	store.WarnOfFailure(store.Save(ctx))
 
 	return d
+}
+
+// listSubnets returns the subnets of the project's networks. A network that does not exist keeps its recorded ones.
+func listSubnets(p *project.Project, found survey.Survey, earlier *versions.Record) map[string][]netip.Prefix {
+	subnets := map[string][]netip.Prefix{}
+	maps.Copy(subnets, earlier.Subnets)
+
+	for _, n := range found.Cluster.Networks {
+		if slices.Contains(p.OwnNetworks(), n.Name) {
+			subnets[n.Name] = lists.Map(n.Subnets, func(subnet httpapi.Subnet) netip.Prefix { return subnet.Pool })
+		}
+	}
+
+	return subnets
 }
 
 // End follows a successful down. It drops the volumes that --volumes has removed from the record, and updates the notices.
