@@ -60,6 +60,9 @@ func (a *Agent) followNameClaims(v *cnm.View, c *cnm.Change) {
 // of each other's containers.
 func hasNameClaims(n *cnm.Network) bool { return isGlobal(n) && n.TunnelID != 0 && !n.Dynamic }
 
+// mayClaim reports whether this host can write claims now.
+func mayClaim(c *cnm.Cluster) bool { return !c.Worker && c.Live && c.Outage == "" }
+
 // claimNames claims the unclaimed names of a network's containers. If several projects have a name, the oldest gets it.
 func (a *Agent) claimNames(ctx context.Context, networkID string) error {
 	v := a.core.View()
@@ -67,7 +70,7 @@ func (a *Agent) claimNames(ctx context.Context, networkID string) error {
 	if n == nil || cluster == nil || v.Elsewhere(networkID) == nil {
 		return nil // learning of the other hosts queues the task again
 	}
-	if cluster.Worker || !cluster.Live || cluster.Outage != "" {
+	if !mayClaim(cluster) {
 		return nil
 	}
 

@@ -17,7 +17,7 @@ func TestMetricsListenerServesNothingElse(t *testing.T) {
 	d.token.Store(new("the token of the API"))
 
 	server := d.newServer(l, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	defer server.Close()
+	defer server.Close() //nolint:errcheck // the test is over
 	go func() { _ = server.Serve(l) }()
 
 	for _, c := range []struct {
