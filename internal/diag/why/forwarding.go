@@ -29,6 +29,12 @@ func (fw firewallCheck) checkIPForwarding(in, out string) bool {
 	return true
 }
 
+// isIsolatedOnGateway reports whether the packet goes from one container on Docker's gateway network straight to another.
+func (fw firewallCheck) isIsolatedOnGateway(out string) bool {
+	staysOnGateway := out == cnm.GatewayNetwork && fw.packet.inLink == out
+	return staysOnGateway && !fw.packet.afterDNAT && !fw.packet.viaDockerPort
+}
+
 // checkForwardRules evaluates our firewall rules for forwarding the packet to the link out. It adds a step with their
 // verdict, and reports whether the packet passes.
 func (fw firewallCheck) checkForwardRules(out string) bool {
@@ -40,8 +46,7 @@ func (fw firewallCheck) checkForwardRules(out string) bool {
 		return false
 	}
 
-	staysOnGateway := out == cnm.GatewayNetwork && fw.packet.inLink == out
-	if staysOnGateway && !fw.packet.afterDNAT && !fw.packet.viaDockerPort {
+	if fw.isIsolatedOnGateway(out) {
 		fw.trace.drop(diag.PlaceHost, "the containers on Docker's gateway network reach only each other's published ports",
 			"connect by name, on a network that both containers are on")
 		return false

@@ -348,13 +348,7 @@ func (l *Link) parseAttribute(kind uint16, value []byte) {
 			case nl.IFLA_INFO_KIND:
 				l.Kind = text(a.value)
 			case nl.IFLA_INFO_DATA: // always follows IFLA_INFO_KIND
-				l.Drift = drifted(a.value, kindOptions(l.Kind))
-				l.FiltersBridged = l.Kind == string(netstate.Bridge) && drifted(a.value, filterOptions()) == ""
-				if l.Kind == string(netstate.VXLAN) {
-					l.Tunnel = parseTunnel(a.value)
-				} else {
-					l.parseParented(a.value)
-				}
+				l.parseKindData(a.value)
 			case infoSlaveKind:
 				l.Bridged = text(a.value) == string(netstate.Bridge)
 			case infoSlaveData:
@@ -365,6 +359,18 @@ func (l *Link) parseAttribute(kind uint16, value []byte) {
 		l.parseFamilies(value)
 	case unix.IFLA_STATS64:
 		l.parseStatistics(value)
+	}
+}
+
+// parseKindData reads the attributes that depend on the link's kind.
+func (l *Link) parseKindData(data []byte) {
+	l.Drift = drifted(data, kindOptions(l.Kind))
+	l.FiltersBridged = l.Kind == string(netstate.Bridge) && drifted(data, filterOptions()) == ""
+
+	if l.Kind == string(netstate.VXLAN) {
+		l.Tunnel = parseTunnel(data)
+	} else {
+		l.parseParented(data)
 	}
 }
 

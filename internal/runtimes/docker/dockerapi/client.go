@@ -145,7 +145,7 @@ func (c *Client) change(ctx context.Context, method, path string, body []byte) e
 	}
 	request.Header.Set("Content-Type", "application/json")
 
-	reply, err := c.transport.RoundTrip(request)
+	reply, err := c.transport.RoundTrip(request) //nolint:bodyclose // readAll closes it
 	if err != nil {
 		return err
 	}
