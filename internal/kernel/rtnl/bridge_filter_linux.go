@@ -1,6 +1,8 @@
 package rtnl
 
 import (
+	"bytes"
+
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
@@ -13,6 +15,21 @@ func filterOptions() []option {
 		{"nf_call_iptables", unix.IFLA_BR_NF_CALL_IPTABLES, flag(true)},
 		{"nf_call_ip6tables", unix.IFLA_BR_NF_CALL_IP6TABLES, flag(true)},
 	}
+}
+
+// hasFilterOptions reports whether a bridge's attributes have all filterOptions. A kernel without br_netfilter reports none.
+func hasFilterOptions(data []byte) bool {
+	attributes, _ := parseAttributes(data) // malformed attributes count as absent
+
+	var found int
+	for _, o := range filterOptions() {
+		for _, a := range attributes {
+			if a.kind == o.kind && bytes.Equal(a.value, o.value) {
+				found++
+			}
+		}
+	}
+	return found == len(filterOptions())
 }
 
 // FilterBridged returns a request that sets Link.FiltersBridged on the named bridge.

@@ -44,7 +44,7 @@ type Link struct {
 	// Drift lists the link options that no longer have the fixed value that we set. PortDrift does the same for bridge
 	// port options. The names are separated by spaces.
 	Drift, PortDrift string
-	// FiltersBridged is false for a bridge whose own options do not pass its frames to the IP firewall.
+	// FiltersBridged is true for a bridge whose own options pass its frames to the IP firewall.
 	FiltersBridged bool
 	// Mode, Flag and VLANID are set for macvlan, ipvlan and VLAN links.
 	Mode, Flag netstate.Mode
@@ -365,7 +365,7 @@ func (l *Link) parseAttribute(kind uint16, value []byte) {
 // parseKindData reads the attributes that depend on the link's kind.
 func (l *Link) parseKindData(data []byte) {
 	l.Drift = drifted(data, kindOptions(l.Kind))
-	l.FiltersBridged = l.Kind == string(netstate.Bridge) && drifted(data, filterOptions()) == ""
+	l.FiltersBridged = l.Kind == string(netstate.Bridge) && hasFilterOptions(data)
 
 	if l.Kind == string(netstate.VXLAN) {
 		l.Tunnel = parseTunnel(data)
