@@ -51,7 +51,7 @@ func TestAdvice(t *testing.T) {
 	p.run(fmt.Sprintf(reaches+"; "+reaches, "one", "two"))
 	p.run("CLIENT=two dnet compose up; dnet policy ls | grep -c advice", "replace policy db.advice_default", "\n1")
 	p.fails(fmt.Sprintf(reaches, "one"))
-	p.run("sed '/x-dnet/,$d' compose.yaml >open.yaml; dnet compose -f open.yaml up", "remove policy db.advice_default")
+	p.run("sed '/x-dnet/,$d' compose.yaml >open.yaml; dnet compose -f open.yaml up --yes", "remove policy db.advice_default")
 	p.run(fmt.Sprintf(reaches, "one"))
 }
 

@@ -115,7 +115,7 @@ func (l nameLookup) takeAnswer(ctx context.Context, name string, answer engine.R
 
 	if servers := diag.ServersIn(resolvConf); len(servers) > 0 {
 		if _, err := l.lookUp(ctx, servers[0], name); err != nil {
-			l.trace.doubt(where, fmt.Sprintf("dnet has the address %s for %q, but a query from the container fails: %v", l.packet.destination, name, err),
+			l.trace.doubt(where, fmt.Sprintf("the daemon has the address %s for %q, but a query from the container fails: %v", l.packet.destination, name, err),
 				"see its firewall: "+shellcmd.New("dnet exec", sb.Called()).Program("nft", "list", "ruleset").String())
 			return true
 		}
