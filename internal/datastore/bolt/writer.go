@@ -7,9 +7,9 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// This file finds out which release last wrote a database file. Releases before 0.6.0 do not record their version, so each of our commits stamps a bucket with its transaction ID. If the stamp is lower than the
-// file's transaction ID, an older release has committed since. The stamp is stored as the bucket's sequence number, which is
-// on a page that every commit rewrites anyway.
+// This file finds out which release last wrote a database file. Releases before 0.6.0 did not record their version, so each of
+// our commits stamps a bucket with its transaction ID. If the stamp is lower than the file's transaction ID, such a release
+// has committed last. The stamp is the bucket's sequence number, which is on a page that every commit rewrites anyway.
 
 // writerKey is the name of both the bucket and the key that SetWriter writes.
 const writerKey = "writer"

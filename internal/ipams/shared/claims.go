@@ -13,8 +13,7 @@ import (
 )
 
 // Idle says why a host keeps an address reserved in the cluster store although no endpoint uses it. The zero Idle means
-// that the address is in use. Hosts that run older releases ignore these fields, and so treat every reserved address as
-// in use.
+// that the address is in use.
 type Idle struct {
 	// Spare is set for an address that the host keeps in reserve, for containers that start while the cluster store has
 	// no quorum.
