@@ -53,15 +53,15 @@ func (f *Fleet) ListWithOwnPorts() []*Host {
 func (f *Fleet) listWithPorts(config multihost.Config) []*Host {
 	var virtualHosts []*Host
 	for _, h := range f.Hosts {
-		config.Hosts = []multihost.Host{{Name: h.Name, Transport: h.Gate, ListEndpoints: h.listEndpoints}}
+		config.Hosts = []multihost.Host{{Name: h.Name, Transport: h.Gate, ListEndpoints: h.ListEndpoints}}
 		virtualHosts = append(virtualHosts, f.NewVirtualHost(h.Name, multihost.New(config)))
 	}
 
 	return virtualHosts
 }
 
-// listEndpoints returns the endpoints of the host's daemon, or nil if that does not answer. Docker's lists must work without it.
-func (h *Host) listEndpoints(ctx context.Context) []httpapi.Endpoint {
+// ListEndpoints returns the endpoints of the host's daemon, or nil if that does not answer. Docker's lists must work without it.
+func (h *Host) ListEndpoints(ctx context.Context) []httpapi.Endpoint {
 	if h.IsDaemonSilent {
 		return nil
 	}
@@ -104,7 +104,7 @@ func (f *Fleet) WithMergedHost(p *project.Project, filter ContainerFilter, use f
 	}
 	for _, h := range f.ListLocalFirst() {
 		transport := signalGate{host: h, withdrawer: f.withdrawer}
-		config.Hosts = append(config.Hosts, multihost.Host{Name: h.Name, Transport: transport, SSHCommand: h.SSHPrefix(), ListEndpoints: h.listEndpoints})
+		config.Hosts = append(config.Hosts, multihost.Host{Name: h.Name, Transport: transport, SSHCommand: h.SSHPrefix(), ListEndpoints: h.ListEndpoints})
 	}
 
 	docker := multihost.New(config)

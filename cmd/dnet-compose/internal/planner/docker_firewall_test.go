@@ -46,6 +46,7 @@ func TestDockerWithoutIPTables(t *testing.T) {
 		deployOverlay(s.B)
 		s.B.Networks[len(s.B.Networks)-1].Options["one_interface"] = "true"
 		surveytest.StartContainer(s.B, "web")
+		s.B.Containers[0].Ports = []survey.Port{{IP: "0.0.0.0", Type: "tcp", PublicPort: 9090}}
 		s.B.Sockets = []agent.Socket{{Protocol: "tcp", Address: netip.MustParseAddrPort("0.0.0.0:9090")}}
 	}
 

@@ -13,6 +13,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/projecttest"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/surveytest"
+	"github.com/docker/libnetwork/httpapi"
 )
 
 // wantVerdict checks that the refusals, warnings or notes of up have a text. An empty text means neither of the first two.
@@ -46,6 +47,17 @@ func TestTakenPorts(t *testing.T) {
 		surveytest.StartContainer(s.B, "web")
 		s.B.Containers[0].Ports = []survey.Port{{Type: "tcp", PublicPort: 80}}
 	}
+	// Docker lists none of the ports of a container with one interface.
+	byPlugin := func(owner string, ports httpapi.PortMapping) func(*surveytest.Site) {
+		return func(s *surveytest.Site) {
+			c := surveytest.StartContainer(s.B, "web")
+			c.Labels[project.LabelProject] = owner
+			c.NetworkSettings.Networks["app_default"] = survey.Addresses{EndpointID: "e1"}
+			s.B.AddPluginPorts([]httpapi.Endpoint{{EndpointSummary: httpapi.EndpointSummary{Name: "e1"}, Ports: []httpapi.PortMapping{ports}}})
+		}
+	}
+	port80 := httpapi.PortMapping{HostPort: 80, ContainerPort: 80}
+	range79 := httpapi.PortMapping{HostPort: 79, ContainerPort: 9, ContainerPortEnd: 10}
 	onHost := func(s *surveytest.Site) {
 		surveytest.StartContainer(s.B, "web").NetworkSettings.Networks["host"] = survey.Addresses{}
 	}
@@ -68,6 +80,9 @@ func TestTakenPorts(t *testing.T) {
 		"own container":   {single, usual, all, "", published, ""},
 		"own service":     {replicas, usual, all, "", elsewhere, ""},
 		"other service":   {single, usual, all, "dnetd", foreign, `which service "web" of project "wiki" has`},
+		"own plugin port": {single, usual, all, "dnetd", byPlugin("app", port80), ""},
+		"other's range":   {single, usual, all, "dnetd", byPlugin("wiki", range79), "which container app-web-1 has"},
+		"passes to a VIP": {replicas, usual, all, "dnetd", byPlugin("app", port80), "its ports on b are closed for a moment"},
 		"host network":    {single, usual + ", network_mode: host", all, "httpd", onHost, ""},
 		"leaves the host": {single, usual, all, "httpd", onHost, ""},
 	} {

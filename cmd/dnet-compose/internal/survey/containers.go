@@ -44,7 +44,7 @@ type Container struct {
 // Addresses are those of a container on one network.
 type Addresses struct{ EndpointID, IPAddress, GlobalIPv6Address string }
 
-// Port is a port that Docker publishes for a container.
+// Port is a port that Docker publishes for a container, itself or through the plugin.
 type Port struct {
 	IP, Type   string
 	PublicPort int
