@@ -68,6 +68,19 @@ func (a *fakeAgent) Survey(_ context.Context, paths []string) (agent.Facts, erro
 	return out, nil
 }
 
+func (a *fakeAgent) ListListeningPorts(ctx context.Context, pid int) (ports []agent.Port, _ error) {
+	err := a.site.step(ctx, false, func() error {
+		for _, c := range a.host.containers {
+			if state, _ := c.state(); state.Pid == pid && c.listens() {
+				ports = []agent.Port{{Protocol: "tcp", Number: 80}}
+			}
+		}
+		return nil
+	})
+
+	return ports, err
+}
+
 func (a *fakeAgent) Scan(_ context.Context, q mounted.Query) (mounted.Report, error) {
 	q.Directory = a.host.root + q.Directory
 	for _, paths := range []*[]string{&q.Copied, &q.Compared, &q.Mounts, &q.Data, &q.Writable} {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -93,7 +94,7 @@ type fakeContainer struct {
 // state computes the container's state from the time since its start.
 func (c *fakeContainer) state() (state survey.State, restarts int) {
 	age := time.Since(c.started)
-	state = survey.State{Status: "running", StartedAt: c.started, Pid: 1}
+	state = survey.State{Status: "running", StartedAt: c.started, Pid: c.pid()}
 	switch {
 	case c.started.IsZero():
 		return survey.State{Status: c.State}, 0
@@ -135,7 +136,7 @@ func (c *fakeContainer) stateInCrashLoop(age time.Duration) (state survey.State,
 
 	restarts = int(age / (3 * time.Second))
 	began := c.started.Add(time.Duration(restarts) * 3 * time.Second)
-	state = survey.State{Status: "running", StartedAt: began.Add(skew), FinishedAt: began.Add(-time.Second - skew), Pid: 1}
+	state = survey.State{Status: "running", StartedAt: began.Add(skew), FinishedAt: began.Add(-time.Second - skew), Pid: c.pid()}
 	if age%(3*time.Second) >= 2*time.Second {
 		state = survey.State{Status: "restarting", StartedAt: state.StartedAt, FinishedAt: began.Add(2*time.Second - skew), ExitCode: 1}
 		restarts++
@@ -166,6 +167,13 @@ func (c *fakeContainer) readLastLine(args []string) string {
 
 func (c *fakeContainer) listens() bool {
 	return c.image != deaf && (c.image != slow || time.Since(c.started) > 10*time.Second)
+}
+
+// pid is the number in the container's ID.
+func (c *fakeContainer) pid() int {
+	number, _ := strconv.Atoi(strings.TrimPrefix(c.ID, "c"))
+
+	return max(number, 1)
 }
 
 func (c *fakeContainer) project() string { return c.Labels[project.LabelProject] }
