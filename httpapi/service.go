@@ -45,6 +45,8 @@ type Reservation struct {
 	Links []string `json:"links,omitempty"`
 	// DNSRR is true if the backends will ask for DNS round robin. The name then does not resolve without them.
 	DNSRR bool `json:"dnsrr,omitempty"`
+	// Hosts has the IDs of the hosts that publish the service's ports, unless the service itself names some. Empty means all hosts.
+	Hosts []string `json:"hosts,omitempty"`
 }
 
 // ServiceReserve is the body of POST /networks/{network}/reservations.

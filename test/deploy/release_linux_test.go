@@ -55,7 +55,7 @@ func TestTwoHostsToOneAndBack(t *testing.T) {
 	p.serves(first.Address(), proxyPort, "1 1")
 
 	p.place("host1 app", "host2")
-	p.underLoad(proxyPort, p.fleet[:1], "dnet compose up", "stay open on every host", "changed: host2; unchanged: host1")
+	p.underLoad(proxyPort, p.fleet[:1], "dnet compose up", "changed: host2; unchanged: host1")
 	p.serves(first.Address(), proxyPort, "1")
 	p.serves(p.fleet[1].Address(), appPort, "1")
 

@@ -15,15 +15,15 @@ type Service struct {
 // declaration lists the services that are published at one floating address, and their constraints.
 type declaration struct {
 	services []Service
-	// limits has one entry for each service that is restricted to certain hosts. The entry lists those hosts' names.
-	limits [][]string
+	// limits has the hosts that may publish each service.
+	limits []cnm.EntryHosts
 	// global is true if any of the services is in a cluster network, and local if any is in a host-local network.
 	global, local bool
 }
 
-// admits reports whether every service at the floating address may be published on the named host.
-func (d *declaration) admits(host string) bool {
-	return !slices.ContainsFunc(d.limits, func(hosts []string) bool { return !slices.Contains(hosts, host) })
+// admits reports whether every service at the floating address may be published on a host.
+func (d *declaration) admits(host cnm.Node) bool {
+	return !slices.ContainsFunc(d.limits, func(hosts cnm.EntryHosts) bool { return !hosts.Includes(host.ID, host.Name) })
 }
 
 // declared returns the services that use each floating address. The "complete" result is false if services may be
@@ -32,18 +32,18 @@ func declared(v *cnm.View) (all map[netip.Addr]*declaration, complete bool) {
 	all, complete = make(map[netip.Addr]*declaration), true
 	for _, n := range v.Networks() {
 		complete = complete && (n.Scope != cnm.Global || n.Dynamic || v.Elsewhere(n.ID) != nil)
-		ports, hosts := make(map[string][]cnm.PortBinding), make(map[string][]string)
+		ports, hosts := make(map[string][]cnm.PortBinding), make(map[string]cnm.EntryHosts)
 		for id, r := range cnm.RemotesOf(v, n.ID).All() {
 			switch {
 			case !r.Service:
 				ports[r.MemberOf] = append(ports[r.MemberOf], r.IngressPorts...)
 			case v.Endpoint(id) == nil: // skip the remote record of a service that has just moved to this host
-				ports[r.Name], hosts[r.Name] = append(ports[r.Name], r.IngressPorts...), r.IngressHosts
+				ports[r.Name], hosts[r.Name] = append(ports[r.Name], r.IngressPorts...), cnm.EntryHostsOf(r.IngressHosts, r.Reservations)
 			}
 		}
 		for _, ep := range v.EndpointsOf(n.ID) {
 			if ep.Balanced {
-				ports[ep.Name], hosts[ep.Name] = append(ports[ep.Name], ep.IngressPorts...), ep.IngressHosts
+				ports[ep.Name], hosts[ep.Name] = append(ports[ep.Name], ep.IngressPorts...), cnm.EntryHostsOf(ep.IngressHosts, ep.Reservations)
 			} else if ep.SandboxID != "" {
 				ports[ep.Service] = append(ports[ep.Service], ep.IngressPorts...)
 			}
@@ -63,10 +63,8 @@ func declared(v *cnm.View) (all map[netip.Addr]*declaration, complete bool) {
 	return all, complete
 }
 
-func (d *declaration) add(n *cnm.Network, service string, hosts []string) {
+func (d *declaration) add(n *cnm.Network, service string, hosts cnm.EntryHosts) {
 	d.services = append(d.services, Service{n.ID, service})
 	d.global, d.local = d.global || n.Scope == cnm.Global, d.local || n.Scope != cnm.Global
-	if len(hosts) > 0 {
-		d.limits = append(d.limits, hosts)
-	}
+	d.limits = append(d.limits, hosts)
 }

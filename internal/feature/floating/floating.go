@@ -204,7 +204,7 @@ func (f *Feature) refresh(ctx context.Context, _ string) error {
 			return false
 		}
 		if d := all[address]; d != nil || complete {
-			return d != nil && d.admits(name)
+			return d != nil && d.admits(cnm.Node{ID: v.Self().ID, Name: name})
 		}
 		return true // keep the candidate: the address may belong to a remote service that is not known yet
 	}

@@ -155,7 +155,7 @@ func (f *Feature) isFit(address netip.Addr, hostID string) bool {
 	d := f.declared[address]
 	f.mu.Unlock()
 	c, _ := candidacy(*node, address)
-	return c.Routed && c.Problem == "" && (d == nil || d.admits(node.Name))
+	return c.Routed && c.Problem == "" && (d == nil || d.admits(*node))
 }
 
 func nodeByID(v *cnm.View, id string) *cnm.Node {

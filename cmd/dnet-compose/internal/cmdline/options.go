@@ -54,6 +54,7 @@ type Options struct {
 // only question is whether to delete a volume.
 func ownFlags() []string {
 	return []string{
+		"close-ports",
 		"leave-data",
 		"local-images",
 		"move-data",
@@ -138,6 +139,7 @@ func parseRequest(call command.ComposeCall) plan.Request {
 		HasDropIn:     dropin.IsActive(),
 
 		OverwriteFiles: flags.IsSet("overwrite-files"),
+		ClosePorts:     flags.IsSet("close-ports"),
 	}
 }
 

@@ -158,7 +158,7 @@ func askRealDaemon(t *testing.T) (fields filledFields) {
 
 		database := map[string]string{project.LabelProject: "app", project.LabelComposeService: "db"}
 		superseded := httpapi.SupersededUpdate{Owner: owner, Superseded: []httpapi.Supersession{{Host: there.ID(), Labels: database}}}
-		reservation := httpapi.ServiceReserve{Service: "web", Reservation: httpapi.Reservation{Owner: owner, Links: []string{"api"}}}
+		reservation := httpapi.ServiceReserve{Service: "web", Reservation: httpapi.Reservation{Owner: owner, Links: []string{"api"}, Hosts: []string{"id"}}}
 		err := errors.Join(
 			daemon.SetSuperseded(ctx, n.Name, superseded),
 			daemon.ReserveService(ctx, n.Name, reservation),

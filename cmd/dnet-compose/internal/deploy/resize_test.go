@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
@@ -27,19 +26,15 @@ func withPort(port string) string {
 }
 
 func TestServiceKeepsItsVIPOnOneHost(t *testing.T) {
-	const note = "its ports stay open on every host"
-
 	withSite(t, func(s *fakeSite) {
 		s.place(withPort("80"), replicas)
 		s.releaseImages("1")
 
 		s.place(withPort("80"), "host1 web;host2")
-		s.succeeds("up --dry-run", "host1: would keep web", note)
-		s.succeeds("up", "changed: host2; unchanged: host1", note)
+		s.succeeds("up --dry-run", "host1: would keep web")
+		s.succeeds("up", "changed: host2; unchanged: host1")
 		s.cycled("host2 stops web")
-		if output := s.succeeds("up", "changed: none"); strings.Contains(output, note) {
-			s.t.Errorf("the note is repeated:\n%s", output)
-		}
+		s.succeeds("up", "changed: none")
 
 		s.place(withPort("80"), replicas)
 		s.succeeds("up", "changed: host2; unchanged: host1")
@@ -49,7 +44,7 @@ func TestServiceKeepsItsVIPOnOneHost(t *testing.T) {
 		s.cycled("host3 starts web; host2 stops web; host1 stops web")
 
 		s.place(withPort("82"), "host1;host2;host3 web")
-		s.succeeds("up", note)
+		s.succeeds("up")
 		s.publishes("host3", "web 82:80/tcp")
 
 		s.place(withPort("82"), "host1 web;host2;host3")

@@ -92,7 +92,7 @@ func (p *Planner) checkDefaultBinding(h *survey.Facts, key, address string) {
 	for _, name := range p.Services {
 		s := p.project.Services[name]
 		_, balancerPublishes := p.overrides.BalancerOf(s)
-		publishesOnAllHosts := balancerPublishes && p.overrides.PublishesEverywhere(name)
+		publishesOnAllHosts := balancerPublishes && !h.Unlisted && p.overrides.PublishesEverywhere(name)
 		affectsHost := publishesOnAllHosts || p.project.IsPlacedOn(h.Name, name) || h.HasContainerOn(p.project, name)
 		if !project.IsOnNetwork(s, key) || !affectsHost {
 			continue

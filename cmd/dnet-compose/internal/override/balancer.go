@@ -95,7 +95,7 @@ func (o *Set) DockerPorts(service string) []project.HostPort {
 type keptBalancer struct {
 	// exists is false for a service without one.
 	exists bool
-	// publishesEverywhere is true if it has ports that are open on every host.
+	// publishesEverywhere is true if it has ports that are open on every host of compose.hosts.
 	publishesEverywhere bool
 }
 
@@ -145,7 +145,7 @@ func (o *Set) hasGeneratedBalancer(s types.ServiceConfig, c survey.Container) bo
 // KeepsBalancer reports whether an earlier deployment has given a service a dnet service, which then stays.
 func (o *Set) KeepsBalancer(service string) bool { return o.keptBalancers[service].exists }
 
-// PublishesEverywhere reports whether the ports of a service's dnet service, if it has any, are open on every host.
+// PublishesEverywhere reports whether the ports of a service's dnet service, if it has any, are open on every host of compose.hosts.
 func (o *Set) PublishesEverywhere(service string) bool {
 	return o.project.Replicated(service) || o.keptBalancers[service].publishesEverywhere
 }

@@ -30,6 +30,10 @@ func RepeatFlag(flag string, values []string) []string {
 // user's services, --without, --leave-data and --move-data, so that it deploys no more than was asked for, and is not
 // refused for an earlier reason again.
 func (r Request) UpCommand(flag string, values ...string) string {
+	return r.Command(r.listUpArguments(flag, values...)...)
+}
+
+func (r Request) listUpArguments(flag string, values ...string) []string {
 	added := values
 	if flag == "--move-data" {
 		added = r.withSources(values)
@@ -42,8 +46,11 @@ func (r Request) UpCommand(flag string, values ...string) string {
 		RepeatFlag("--move-data", r.withSources(r.MoveData)),
 		RepeatFlag(flag, added),
 	)
+	if r.ClosePorts {
+		arguments = append(arguments, "--close-ports")
+	}
 	if r.IsOneOff { // the services and image flags were meant for run
-		return r.Command(arguments...)
+		return arguments
 	}
 
 	arguments = slices.Concat(arguments, r.imageFlags(), r.Named)
@@ -51,7 +58,14 @@ func (r Request) UpCommand(flag string, values ...string) string {
 		arguments = append(arguments, lists.Filter(values, r.IsOnlyDependency)...)
 	}
 
-	return r.Command(arguments...)
+	return arguments
+}
+
+// UpCommandWith is UpCommand for a flag without a value.
+func (r Request) UpCommandWith(flag string) string {
+	arguments := r.listUpArguments("")
+
+	return r.Command(slices.Insert(arguments, 1, flag)...)
 }
 
 // withSources returns the values of --move-data for some services.

@@ -116,7 +116,7 @@ func (p *planner) findTakenPorts(h *survey.Facts, s types.ServiceConfig) (taken 
 		_, kept := project.SplitPorts([]types.ServicePortConfig{entry})
 		port := takenPort{HostPort: project.HostPortOf(entry)}
 		if balancerPublishes && len(kept) == 0 {
-			if !isPlacedHere && !p.overrides.PublishesEverywhere(s.Name) {
+			if !isPlacedHere && (h.Unlisted || !p.overrides.PublishesEverywhere(s.Name)) {
 				continue
 			}
 		} else if port.network = network; !isPlacedHere || network == "" {

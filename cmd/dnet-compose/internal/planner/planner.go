@@ -75,6 +75,7 @@ func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 	planner.checkStart()
 	planner.Include(planner.data.CheckVolumes())
 	planner.checkPorts()
+	planner.checkEntryHosts()
 	planner.checkResizes()
 	planner.warnOfIgnoredSettings()
 	planner.checkEndpointModes()

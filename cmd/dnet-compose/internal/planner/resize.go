@@ -2,7 +2,6 @@ package planner
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -94,28 +93,17 @@ func (p *planner) warnOfFirstBalancer(s types.ServiceConfig) {
 	}
 }
 
-// checkKeptPorts checks the ports of a service on one host that keeps its dnet service. It notes that they are open on
-// every host, when the service leaves a host or its ports change.
+// checkKeptPorts checks the ports of a service on one host that keeps its dnet service.
 func (p *planner) checkKeptPorts(s types.ServiceConfig) {
 	published, _ := project.SplitPorts(s.Ports)
 	if _, publishes := p.overrides.BalancerOf(s); !publishes || len(published) == 0 {
 		return
 	}
 
-	startAfresh := p.Command("down", s.Name) + " && " + p.Command("up", s.Name)
 	if len(published) > project.MaxPorts {
+		startAfresh := p.Command("down", s.Name) + " && " + p.Command("up", s.Name)
 		p.Refuse("service %q keeps its VIP, which publishes at most %d ports or ranges, counting IPv4 and IPv6 apart; "+
 			"to have Docker publish them, run: %s", s.Name, project.MaxPorts, startAfresh)
-	}
-
-	changes := slices.ContainsFunc(p.ListedHosts(), func(h *survey.Facts) bool {
-		return slices.ContainsFunc(h.ContainersOf(p.project, s.Name), func(c survey.Container) bool {
-			return !p.project.IsPlacedOn(h.Name, s.Name) || c.Labels[project.LabelPublish] != strings.Join(published, ",")
-		})
-	})
-	if changes && p.overrides.PublishesEverywhere(s.Name) {
-		p.Note("service %q keeps its VIP, and its ports stay open on every host; to open them only on %s, run: %s",
-			s.Name, p.project.HostsByService[s.Name][0], startAfresh)
 	}
 }
 

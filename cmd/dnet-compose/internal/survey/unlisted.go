@@ -49,6 +49,23 @@ func (s Survey) hasLineFor(p *project.Project, member httpapi.Host) bool {
 	})
 }
 
+// ListListedIDs returns the IDs of the cluster's hosts that compose.hosts lists, in order, whether or not they have answered.
+func (s Survey) ListListedIDs(p *project.Project) []string {
+	ids := lists.Map(s.ListedHosts(), func(h *Facts) string { return h.ID })
+
+	for _, member := range s.Cluster.Hosts {
+		// Only the record knows where an SSH alias leads that does not answer.
+		isRecorded := s.Record != nil && s.Record.Outline != nil && slices.ContainsFunc(p.Hosts, func(line project.Host) bool {
+			return s.FindHost(line.Name) == nil && s.Record.Outline.Members[line.Name].ID == member.ID
+		})
+		if s.FindByID(member.ID) == nil && (isRecorded || s.hasLineFor(p, member)) {
+			ids = append(ids, member.ID)
+		}
+	}
+
+	return lists.SortUnique(lists.Filter(ids, func(id string) bool { return id != "" }))
+}
+
 // IsNamedIn reports whether one of the words is a cluster host's name or address.
 func IsNamedIn(member httpapi.Host, words []string) bool {
 	return slices.ContainsFunc(words, func(word string) bool { return HasNameOrAddress(member, word) })

@@ -144,16 +144,44 @@ func newContest(all []service) *contest {
 			holders[key] = s
 		}
 	}
+	rivals := make(map[portKey][]*service)
 	for i := range all {
 		s := &all[i]
 		for key := range c.parts(slices.Concat(s.ports, s.kept())) {
+			rivals[key] = append(rivals[key], s)
 			offer(c.holders, key, s)
 			if s.shared() {
 				offer(c.sharedHolders, key, s)
 			}
 		}
 	}
+
+	for key := range c.contested {
+		if c.holders[key].isAway && !key.floating.IsValid() {
+			c.holders[key] = cmp.Or(findUnopposed(rivals[key], key), c.holders[key])
+		}
+	}
 	return c
+}
+
+// findUnopposed returns the service of this host that shares no host with a service that outranks it, or nil. Hosts forward
+// to each other by port, so a service needs its port on all its hosts, or its clients would reach another's backends.
+func findUnopposed(rivals []*service, key portKey) *service {
+	for _, s := range rivals {
+		opposes := func(other *service) bool { return other != s && other.outranks(s, key) && s.sharesHostWith(other) }
+		if !s.isAway && !slices.ContainsFunc(rivals, opposes) {
+			return s
+		}
+	}
+	return nil
+}
+
+// sharesHostWith reports whether a service that is not away may need its ports on a host that another service uses.
+func (s *service) sharesHostWith(other *service) bool {
+	if !other.isAway || !s.shared() {
+		return !other.isAway
+	}
+	return len(s.hosts.IDs) == 0 || slices.ContainsFunc(s.hosts.IDs, func(id string) bool { return slices.Contains(other.hosts.IDs, id) })
 }
 
 // parts iterates over the parts into which the bindings are split.
@@ -219,7 +247,7 @@ func (c *contest) conflicts() (out []Conflict) {
 		s := &c.all[i]
 		for key, part := range c.parts(s.ports) {
 			holder := c.holders[key]
-			if holder == s {
+			if holder == s || (s.isAway && !key.floating.IsValid()) {
 				continue
 			}
 			next := Conflict{

@@ -2,6 +2,7 @@ package nodeport
 
 import (
 	"math"
+	"slices"
 	"testing"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -58,5 +59,36 @@ func TestMalformedClaims(t *testing.T) {
 	all := declared(&cnm.Network{}, nil, immutable.Of(map[string]*cnm.RemoteEndpoint{"id": {Name: "odd", Service: true, PortClaims: claims}}))
 	if ports, err := assignPorts(newContest(all)); len(ports) > 0 || err != nil || claimTime(all) <= 0 {
 		t.Errorf("claims alone publish %v, %v; the next claim has the time %d", ports, err, claimTime(all))
+	}
+}
+
+func TestProjectsOnSeparateHostsShareAPort(t *testing.T) {
+	build := func(name string, since int64, hosts ...string) service {
+		return service{
+			network: &cnm.Network{ID: name, Name: name, Scope: cnm.Global}, name: name,
+			ports:  []cnm.PortBinding{{Protocol: 6, HostPort: 80, Port: 80}},
+			claims: []cnm.PortClaim{{Protocol: 6, First: 80, Last: 80, Since: since, Waiting: since > 1}},
+			hosts:  cnm.EntryHosts{IDs: hosts}, isAway: len(hosts) > 0 && !slices.Contains(hosts, "here"),
+		}
+	}
+	local := build("staging", 2, "here", "a")
+	local.local = true
+
+	for name, c := range map[string]struct {
+		prod, staging service
+		holder        string
+		conflicts     int
+	}{
+		"separate hosts":              {build("prod", 1, "a", "b"), build("staging", 2, "here", "c"), "staging", 0},
+		"seen from production's host": {build("prod", 1, "here", "b"), build("staging", 2, "c", "d"), "prod", 0},
+		"a port on this host only":    {build("prod", 1, "a", "b"), local, "staging", 0},
+		"another host in common":      {build("prod", 1, "a", "b"), build("staging", 2, "here", "b"), "prod", 1},
+		"a service on all hosts":      {build("prod", 1, "a", "b"), build("staging", 2), "prod", 1},
+		"a holder on all hosts":       {build("prod", 1), build("staging", 2, "here"), "prod", 1},
+	} {
+		outcome := newContest([]service{c.prod, c.staging})
+		if holder := outcome.holders[portKey{protocol: 6, port: 80}].name; holder != c.holder || len(outcome.conflicts()) != c.conflicts {
+			t.Errorf("%s: %s has the port, and the conflicts are %v", name, holder, outcome.conflicts())
+		}
 	}
 }

@@ -27,14 +27,14 @@ type heldPort struct {
 // connections the firewall diverts. Ports that cannot be bound are marked as closed.
 func (f *Feature) reserve(ctx context.Context, wanted map[portKey]publication) (err error) {
 	for key, held := range f.held {
-		if p, still := wanted[key]; !still || !f.isNamed(p.hosts) || p.count != held.count || p.relayed != held.relayed || !slices.Equal(p.addresses, held.addresses) {
+		if p, still := wanted[key]; !still || !f.isEntry(p.hosts) || p.count != held.count || p.relayed != held.relayed || !slices.Equal(p.addresses, held.addresses) {
 			held.Release()
 			delete(f.held, key)
 		}
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(wanted), portKey.compare) {
 		p := wanted[key]
-		if f.held[key] != nil || !f.isNamed(p.hosts) || key.floating.IsValid() { // a floating address needs no reservation: host programs are unreachable there
+		if f.held[key] != nil || !f.isEntry(p.hosts) || key.floating.IsValid() { // a floating address needs no reservation: host programs are unreachable there
 			continue
 		}
 		holder := portmap.Holder{ID: "ingress", Name: fmt.Sprintf("service %q", p.name)}
@@ -52,10 +52,11 @@ func (f *Feature) reserve(ctx context.Context, wanted map[portKey]publication) (
 	return err
 }
 
-// isNamed reports whether this host's name is in hosts. An empty list means all hosts.
-func (f *Feature) isNamed(hosts []string) bool {
-	name, err := f.Core.Hostname()
-	return len(hosts) == 0 || (err == nil && slices.Contains(hosts, name))
+// isEntry reports whether this host is one of those that publish a service's ports.
+func (f *Feature) isEntry(hosts cnm.EntryHosts) bool {
+	name, _ := f.Core.Hostname() // no service names a host without a name
+
+	return hosts.Includes(f.Core.View().Self().ID, name)
 }
 
 // hold binds ports on each of p's addresses that the host currently has, or on all addresses if p names none. An address that is

@@ -24,8 +24,10 @@ type service struct {
 	claims []cnm.PortClaim
 	// records are this host's records of the service, and of the backends that publish its ports.
 	records []*cnm.Endpoint
-	// hosts lists the names of the hosts on which the service's ports are published. Empty means all hosts.
-	hosts []string
+	// hosts selects the hosts on which the service's ports are published.
+	hosts cnm.EntryHosts
+	// isAway is true if its project does not use this host, which then neither publishes its ports nor has a backend.
+	isAway bool
 	// members are all backends, ready or not, sorted by ID.
 	members []member
 	// portsOf holds the ports that lead to each backend, by its ID. If it is nil, all ports lead to all backends.
@@ -167,7 +169,7 @@ func (f *Feature) readServices(v *cnm.View, n *cnm.Network) (out []service, know
 			entry = found
 		}
 		s.names = entry.Names
-		s.hosts = entry.IngressHosts
+		s.hosts = cnm.EntryHostsOf(entry.IngressHosts, entry.Reservations)
 		s.affinity = entry.Affinity
 		s.portsOf = cnm.PortsByBackend(v, n.ID, entry)
 
@@ -180,6 +182,9 @@ func (f *Feature) readServices(v *cnm.View, n *cnm.Network) (out []service, know
 			s.members = append(s.members, m)
 		}
 		slices.SortFunc(s.members, func(a, b member) int { return cmp.Compare(a.id, b.id) })
+
+		hasBackendHere := slices.ContainsFunc(s.members, func(m member) bool { return m.host == "" })
+		s.isAway = len(s.hosts.IDs) > 0 && !slices.Contains(s.hosts.IDs, v.Self().ID) && !hasBackendHere
 	}
 	return out, true
 }
