@@ -37,6 +37,8 @@ type scene struct {
 const (
 	anonymous = "0123456789012345678901234567890123456789012345678901234567890123"
 
+	ownData = ";service db: own-data"
+
 	withPath   = `{db: {image: x, volumes: ["./data:/data"]}}`
 	withBackup = `{db: {image: x, volumes: ["data:/data"]}, backup: {image: x, profiles: [tools], volumes: ["data:/in:ro"]}}`
 	withReader = `{db: {image: x, volumes: ["data:/data"]}, view: {image: x, volumes: ["data:/data:ro"]}}`
@@ -271,11 +273,11 @@ func TestCopyOfTheSameName(t *testing.T) {
 		{"down has recorded it", scene{"", "a db;b", "b live db data; b has data; a live db data; a runs db data"}, "", "refused:...cannot tell"},
 		{"and the other is deleted", scene{"", "a db;b", "b live db data; a live db data; a runs db data"}, "", ""},
 		{"two live copies", scene{"", "a db;b", "b live db data; b has data; a live db data; a has data"}, "", "refused:...cannot tell"},
-		{"a lost replica", scene{"", "a db;b db", "d live db data; a live db data; a has data"}, "", "warning:...another replica still has its own"},
-		{"a left-out replica", scene{"", "a db;c db", "c live db data"}, "", ""},
+		{"a lost replica", scene{"", "a db;b db" + ownData, "d live db data; a live db data; a has data"}, "", "warning:...another replica still has its own"},
+		{"a left-out replica", scene{"", "a db;c db" + ownData, "c live db data"}, "", ""},
 		{"a dropped replica", scene{"", "a;b db", "a runs db data; a live db data; b runs db data; b live db data"}, "", "refused:...would leave its data on a"},
 		{"start drops none", scene{"", "a;b db", "a runs db data; a live db data; b runs db data; b live db data"}, "start", ""},
-		{"an old replica", scene{"", "a db;b db", "a live db data; a has data; b superseded db data; b has data"}, "", "warning:...another replica has newer data"},
+		{"an old replica", scene{"", "a db;b db" + ownData, "a live db data; a has data; b superseded db data; b has data"}, "", "another replica has newer data"},
 		{"start on an old copy", scene{"", "a;b db", "b superseded db data; b runs db data"}, "start", stale + "...run: dnet compose up --leave-data db"},
 		{"create on an old copy", scene{"", "a;b db", "b superseded db data; b has data"}, "create", stale + "...run: dnet compose up --leave-data db"},
 		{"start without a container", scene{"", "a;b db", "b superseded db data; b has data"}, "start", ""},
@@ -354,7 +356,7 @@ func TestMoveSparesOtherUsers(t *testing.T) {
 
 	runChecks(t, []checkCase{
 		{"no other user", scene{"", "a;b db", onA + "a runs report other"}, "move", ""},
-		{"a reader", scene{"", "a;b db", onA + "a runs report data:ro"}, "move", "warning: a: container app-report-1 also mounts volume data"},
+		{"a reader", scene{"", "a;b db", onA + "a runs report data:ro"}, "move", "refused: a: container app-report-1 also mounts volume data...docker rm --force app-report-1"},
 		{"a writer", scene{"", "a;b db", onA + "a runs report data"}, "move", "refused:...can write to volume data"},
 		{"a writer on the new host", scene{"", "a;b db", onA + "b runs report data"}, "move", "refused: b:...can write to volume data"},
 		{"a host without the data", scene{"", "a;b db", ""}, "move a", "refused:...has no data of the service"},
@@ -378,19 +380,5 @@ func TestMoveSparesOtherUsers(t *testing.T) {
 		planner.PlanMoveChecks()
 
 		projecttest.Prints(t, facts, planner.FindDataMove("db").Replaceable, want)
-	}
-}
-
-func TestSeparateCopies(t *testing.T) {
-	for _, test := range []checkCase{
-		{name: "a task follows the data", scene: scene{withBackup, "a;b db", ""}},
-		{name: "a placed one does not", scene: scene{withBackup, "a backup;b db", ""}, want: "the containers on a do not see its files"},
-		{name: "nor one with a container", scene: scene{withBackup, "a;b db", "a runs backup"}, want: "the containers on a do not see"},
-		{name: "a reader", scene: scene{withReader, "a;b db", ""}, want: "the containers on a do not see"},
-		{name: "replicas", scene: scene{"", "a db;b db", ""}, want: "each of a, b has its own"},
-		{name: "known replicas", scene: scene{"", "a db;b db", "a runs db data; b runs db data"}},
-	} {
-		p, s := test.build(t)
-		wantMessages(t, test.name, New(p, s.Survey, requestFor("")).CheckVolumes(), test.want)
 	}
 }

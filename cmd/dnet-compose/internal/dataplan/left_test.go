@@ -32,7 +32,7 @@ func TestDataWithoutARecord(t *testing.T) {
 		{"the record knows the old one", scene{"", "a;b db", "a live db data; a has data; b has data"}, "", leavesA},
 		{"the record knows the new one", scene{"", "a;b db", "b live db data; b has data; a has data"}, "", ""},
 		{"its host runs another service", scene{"", "a;b db", "a has data; a runs web"}, "", leavesA},
-		{"another service's", scene{withReader, "a view;b db", "a runs view data:ro"}, "", ""},
+		{"another service's", scene{withReader, "a view;b db" + ownData, "a runs view data:ro"}, "", ""},
 		{"either service's", scene{withReader, "a view;b db", "a has data"}, "", leavesA},
 		{"each service has one", scene{withReader, "a view;b db", "a has data; b has data"}, "", ""},
 		{"another host's directory", scene{withPath, "a db;b", "b has /srv/app/data"}, "", "refused:...on b: directory"},
@@ -86,7 +86,7 @@ func TestVolumeThatIsOnlyRead(t *testing.T) {
 		{"no host has it", scene{onlyReading, "a;b db", "a runs db"}, "", ""},
 		{"the service stays", scene{onlyReading, "a;b db", "a has data; b runs db"}, "", ""},
 		{"it has run elsewhere", scene{onlyReading, "a;b db", "a has data; b live db data ro"}, "", "warning:...deleted on b"},
-		{"another service fills it", scene{withReader, "a db;b view", "a runs db data; a runs view data:ro"}, "up view", ""},
+		{"another service fills it", scene{withReader, "a db;b view" + ownData, "a runs db data; a runs view data:ro"}, "up view", ""},
 	})
 }
 

@@ -217,7 +217,7 @@ func (p *Planner) checkStaleCopy(h *survey.Facts, service string, stale versions
 
 	stale.Service = service
 	if p.project.Replicated(service) && p.hasOtherReplica(stale) {
-		p.Warn("service %q starts on %s; another replica has newer data", service, problem)
+		p.Note("service %q starts on %s; another replica has newer data", service, problem)
 		return
 	}
 

@@ -184,7 +184,7 @@ func (p *Planner) PlanMoveChecks() plan.Plan {
 		for _, h := range []*survey.Facts{p.FindHost(move.From), p.FindHost(move.To)} {
 			p.checkOtherWriters(h, move)
 		}
-		p.warnOfOtherUsers(move)
+		p.checkOtherUsers(move)
 		p.findReplaceable(move)
 		p.Add(plan.CheckMove{Move: *move})
 	}
@@ -237,17 +237,18 @@ func mountsData(h *survey.Facts, c survey.Container, data plan.Data) bool {
 	})
 }
 
-// warnOfOtherUsers names the containers, of any project, that stay behind with the original of some data whose writer moves.
-func (p *Planner) warnOfOtherUsers(move *plan.MoveData) {
+// checkOtherUsers refuses a move while a container outside the Compose file would stay behind with the original of some data
+// whose writer moves. checkSplits judges the project's own services.
+func (p *Planner) checkOtherUsers(move *plan.MoveData) {
 	from := p.FindHost(move.From)
 
 	for _, data := range move.Data {
 		isWritten := slices.ContainsFunc(move.UsesOf(data), func(use plan.DataUse) bool { return !use.IsReadOnly })
 
 		for _, c := range from.Containers {
-			if isWritten && !slices.Contains(move.Services, c.Service(p.project.Name)) && mountsData(from, c, data) {
-				p.Warn("%s: container %s also mounts %s, and keeps the original, which no longer gets the writes of %s",
-					from.Name, c.Name(), data, lists.Join(move.Services))
+			if isWritten && !p.project.HasService(c.Service(p.project.Name)) && mountsData(from, c, data) {
+				p.Refuse("%s: container %s also mounts %s, and would no longer see the writes of %s; remove it first: %s",
+					from.Name, c.Name(), data, lists.Join(move.Services), survey.CommandOn(from, lists.CommandLine("docker", "rm", "--force", c.Name())))
 			}
 		}
 	}

@@ -183,13 +183,18 @@ func TestDeletedVolumeAndLostReplicaOnlyWarn(t *testing.T) {
 		s.succeeds("up", `warning: service "db" starts without its data: volume app_data has been deleted on host2`)
 
 		s.place(databaseOfApp, "host1 db;host2 db")
+		s.fails("up --yes", "service db: own-data")
+		s.place(databaseOfApp, "host1 db;host2 db;service db: own-data")
 		s.succeeds("up")
+
+		// An earlier release has needed no option for that.
+		s.place(databaseOfApp, "host1 db;host2 db")
 		s.Reinstall("host2")
 		s.succeeds("up", "has lost its data on host2, which has been reinstalled", "another replica still has its own")
 
 		s.place(databaseOfApp, "host1 db;host2")
 		s.succeeds("up --leave-data db")
-		s.place(databaseOfApp, "host1 db;host2 db")
+		s.place(databaseOfApp, "host1 db;host2 db;service db: own-data")
 		s.succeeds("up", "another replica has newer data")
 	})
 }
@@ -235,14 +240,14 @@ func TestReadOnlyVolumeMoves(t *testing.T) {
 
 	for writer, needsConsent := range map[string]bool{"": true, ", fill: {image: app, volumes: ['data:/data']}": false} {
 		withSite(t, func(s *fakeSite) {
-			lines := map[bool]string{true: "host2 db;host3", false: "host2 db fill;host3"}[needsConsent]
+			lines := map[bool]string{true: "host2 db;host3", false: "service fill: own-data;host2 db fill;host3"}[needsConsent]
 			text := strings.Replace(file, "%s", writer, 1)
 			s.Image("host1", "app", "1")
 			s.place(text, lines)
 			s.succeeds("up")
 			s.SetVolume("host2", "app_data", "model")
 
-			s.place(text, strings.Replace(lines, " db", "", 1)+" db")
+			s.place(text, strings.Replace(lines, "host2 db", "host2", 1)+" db")
 			s.outcome(!needsConsent, "up --dry-run", nil)
 			s.succeeds(move)
 			s.servesRow("host3", "model")
@@ -262,7 +267,7 @@ func TestCopyThatAnotherServiceMountsIsNotSuperseded(t *testing.T) {
 		s.succeeds("up")
 		s.SetVolume("host2", "app_data", "old")
 
-		s.place(file, "host2 view;host3 db")
+		s.place(file, "host2 view;host3 db;service view: own-data")
 		s.succeeds(move)
 		s.SetVolume("host3", "app_data", "new")
 		s.succeeds("down")

@@ -103,8 +103,8 @@ func TestVolumeOfAnImageIsData(t *testing.T) {
 func TestReplicasWithDataKeepTheirImage(t *testing.T) {
 	withSite(t, func(s *fakeSite) {
 		s.Pull("host1", "app", "v16")
-		s.place(databaseOfApp, "host2 db;host3 db")
-		s.succeeds("up --yes")
+		s.place(databaseOfApp, "host2 db;host3 db;service db: own-data")
+		s.succeeds("up")
 
 		s.Pull("host1", "app", "v17")
 		s.staysAsItIs()

@@ -10,7 +10,7 @@ import (
 )
 
 func TestSeparateVolumes(t *testing.T) {
-	const unfilled = `service "job" fills volume app_static only on a, so the containers on b do not see its files`
+	const unfilled = `refuse service "job" writes to volume app_static on a, so the containers of web on b do not see its files`
 	fresh := func(*surveytest.Site) {}
 	deployed := func(s *surveytest.Site) {
 		for _, h := range s.Hosts {
@@ -29,9 +29,9 @@ func TestSeparateVolumes(t *testing.T) {
 		want        string
 	}{
 		"job on one host":   {"ro", "a web job;b web", fresh, unfilled},
-		"still on one host": {"ro", "a web job;b web", deployed, unfilled},
+		"still on one host": {"ro", "a web job;b web", deployed, ""},
 		"reader without ro": {"rw", "a web job;b web", fresh, unfilled},
-		"first copies":      {"ro", "a web job;b web job", fresh, "each of a, b has its own"},
+		"first copies":      {"ro", "a web job;b web job", fresh, "each of a, b has a separate copy"},
 		"the same copies":   {"ro", "a web job;b web job", deployed, ""},
 		"copies after down": {"ro", "a web job;b web job", afterDown, ""},
 	} {
@@ -53,5 +53,5 @@ services:
   two: {image: x, volumes: ["second:/data"]}
 volumes: {first: {name: shared}, second: {name: shared}}`)
 
-	wantVerdict(t, "on two hosts", surveytest.Place(t, model, "a one;b two"), surveytest.NewSite(), "volume shared, and each of a, b has its own")
+	wantVerdict(t, "on two hosts", surveytest.Place(t, model, "a one;b two"), surveytest.NewSite(), "volume shared on a, so the containers of two on b")
 }

@@ -37,7 +37,7 @@ func Status(p *project.Project, s survey.Survey, r plan.Request) []string {
 			planner.noteMissingNetworks(h, name)
 			planner.noteTakenPorts(h, name)
 		}
-		planner.Include(planner.data.NotePerHostCopies(name))
+		planner.Include(planner.data.NoteSplits(name))
 		planner.noteImages(name)
 		if problem := planner.describeInternalPorts(name); problem != "" {
 			planner.Note("%s", problem)
