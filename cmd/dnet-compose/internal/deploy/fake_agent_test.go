@@ -71,7 +71,11 @@ func (a *fakeAgent) Survey(_ context.Context, paths []string) (agent.Facts, erro
 func (a *fakeAgent) ListListeningPorts(ctx context.Context, pid int) (ports []agent.Port, _ error) {
 	err := a.site.step(ctx, false, func() error {
 		for _, c := range a.host.containers {
-			if state, _ := c.state(); state.Pid == pid && c.listens() {
+			switch state, _ := c.state(); {
+			case state.Pid != pid || !c.listens():
+			case c.image == listensElsewhere:
+				ports = []agent.Port{{Protocol: "tcp", Number: 9090}}
+			default:
 				ports = []agent.Port{{Protocol: "tcp", Number: 80}}
 			}
 		}

@@ -33,6 +33,12 @@ const (
 	completes = story.Completes
 	// exitsWithError exits with 1 after a second.
 	exitsWithError = "exits with an error"
+	// awaitsDatabase exits 1 s after each of its first eleven starts, and then listens.
+	awaitsDatabase = "awaits its database"
+	// losesItsWorker listens after 8 s, and exits with 3 after 11 s.
+	losesItsWorker = "loses its worker"
+	// listensElsewhere listens on port 9090 instead of 80.
+	listensElsewhere = "listens elsewhere"
 	// slow listens after 10 s, and deaf never does.
 	slow, deaf = "slow", "deaf"
 )
@@ -115,6 +121,11 @@ func (c *fakeContainer) state() (state survey.State, restarts int) {
 		}
 	case c.image == crashesAfterGreeting:
 		return c.stateInCrashLoop(age)
+	case c.image == losesItsWorker && age >= 11*time.Second:
+		state = survey.State{Status: "exited", StartedAt: c.started, ExitCode: 3}
+	case c.image == awaitsDatabase:
+		restarts = min(int(age/time.Second), 11)
+		state.StartedAt = c.started.Add(time.Duration(restarts) * time.Second)
 	case c.image == retries:
 		restarts = min(int(age/time.Second), 3)
 		state.StartedAt = c.started.Add(time.Duration(restarts) * time.Second)
@@ -166,7 +177,10 @@ func (c *fakeContainer) readLastLine(args []string) string {
 }
 
 func (c *fakeContainer) listens() bool {
-	return c.image != deaf && (c.image != slow || time.Since(c.started) > 10*time.Second)
+	isServer := !slices.Contains([]string{deaf, completes, exitsWithError, crashesAfterGreeting}, c.image)
+	bootTimes := map[string]time.Duration{slow: 10 * time.Second, losesItsWorker: 8 * time.Second, awaitsDatabase: 11 * time.Second}
+
+	return isServer && time.Since(c.started) >= bootTimes[c.image]
 }
 
 // pid is the number in the container's ID.

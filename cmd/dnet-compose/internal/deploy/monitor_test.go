@@ -31,9 +31,10 @@ func TestMonitorSetsTheMinimumReadyTime(t *testing.T) {
 			s.Image("host1", "app", "2")
 			began := time.Now()
 			output := s.succeeds("up")
-			s.took(began, test.want, test.want+4*time.Second)
+			ready := test.want + time.Second // it becomes healthy after a second
+			s.took(began, ready, ready+4*time.Second)
 
-			if strings.Contains(output, "warning") || strings.Contains(output, "has not run for") != (test.want > health.MinReadyTime) {
+			if strings.Contains(output, "warning") || strings.Contains(output, "has not been ready for") != (test.want > health.MinReadyTime) {
 				t.Errorf("with %s and %s, up prints:\n%s", test.file, test.lines, output)
 			}
 		})

@@ -275,17 +275,20 @@ func TestCrashingVersionIsNoWayBack(t *testing.T) {
 }
 
 func TestServerThatExitsWithZero(t *testing.T) {
-	for keys, fails := range map[string]bool{"ports: ['80:80']": true, checked: true, "user: nobody": false} {
+	for _, test := range []struct {
+		keys, first string
+		fails       bool
+	}{{"ports: ['80:80']", deaf, true}, {checked, deaf, true}, {"user: nobody", "v1", true}, {"user: nobody", deaf, false}} {
 		withSite(t, func(s *fakeSite) {
-			s.place("services: {web: {image: app, "+keys+"}}", "host2 web")
-			s.releaseImages("v1")
+			s.place("services: {web: {image: app, "+pauses+", "+test.keys+"}}", "host2 web")
+			s.releaseImages(test.first)
 
 			s.Image("host1", "app", completes)
-			if !fails {
+			if !test.fails {
 				s.succeeds("up")
 				s.fails("rollback", "it is a job", "run: dnet compose rollback web")
 				s.succeeds("rollback web")
-				s.runsImages("|v1|")
+				s.runsImages("|" + test.first + "|")
 				return
 			}
 
@@ -293,7 +296,7 @@ func TestServerThatExitsWithZero(t *testing.T) {
 				s.fails("up --wait-timeout=9", "has exited with code 0", "run: dnet compose rollback\n")
 			}
 			s.succeeds("rollback")
-			s.runsImages("|v1|")
+			s.runsImages("|" + test.first + "|")
 		})
 	}
 }

@@ -126,6 +126,7 @@ type Details struct {
 		Labels map[string]string
 		// ExposedPorts has keys such as "53/udp".
 		ExposedPorts map[string]struct{}
+		Healthcheck  probeSchedule
 	}
 	NetworkSettings struct {
 		Networks map[string]survey.Addresses

@@ -1,12 +1,18 @@
 package fleet
 
 import (
+	"bytes"
+	"context"
+	"encoding/json"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 )
 
 // createRecorder is a Docker that has one image, and records the body of a request to create a container.
@@ -48,6 +54,7 @@ func TestFirstProbe(t *testing.T) {
 		{name: "a short interval", labels: backend, own: `{"Test":["CMD","x"],"Interval":100000000}`, inherited: "null"},
 		{name: "no check", labels: backend, own: "null", inherited: "null"},
 		{name: "a disabled check", labels: backend, own: `{"Test":["NONE"]}`, inherited: `{"Test":["CMD","x"]}`},
+		{"a successor", strings.Replace(single, "web", "db", 1), `{"Test":["CMD","x"]}`, "null", `{` + fast + `30000000000,"Test":["CMD","x"]}`},
 		{name: "no backend", labels: single, own: `{"Test":["CMD","x"]}`, inherited: "null"},
 		{name: "docker run", labels: `"dnet.service":"web"`, own: `{"Test":["CMD","x"]}`, inherited: "null"},
 	}
@@ -62,12 +69,58 @@ func TestFirstProbe(t *testing.T) {
 		}
 
 		docker := &createRecorder{imageCheck: test.inherited}
-		h := &Host{Link: link{Docker: docker}}
+		h := &Host{Link: link{Docker: docker}, projectName: "app"}
 		h.Gate = &gate{host: h}
+		h.Gate.ExpectSuccessors(map[string]survey.Expectation{"db": {}})
 
 		err := h.Do(t.Context(), http.MethodPost, composeAPI+"/containers/create?name=x", strings.NewReader(withCheck(test.own)))
 		if err != nil || docker.created != want {
 			t.Errorf("%s: Docker gets\n%s, %v; want\n%s", test.name, docker.created, err, want)
+		}
+	}
+}
+
+// healthyContainer is a Docker and an agent with one container, which an early probe has found healthy.
+type healthyContainer struct {
+	agent.Host
+	age   time.Duration
+	ports []agent.Port
+}
+
+func (c healthyContainer) ListListeningPorts(context.Context, int) ([]agent.Port, error) {
+	return c.ports, nil
+}
+
+func (c healthyContainer) RoundTrip(*http.Request) (*http.Response, error) {
+	now := time.Now().UTC()
+	details := Details{State: survey.State{Status: "running", Pid: 7, StartedAt: now.Add(-c.age)}}
+	details.State.Health.Status = "healthy"
+	details.Config.Healthcheck = probeSchedule{StartInterval: startInterval, StartPeriod: 10 * time.Second}
+	details.Config.Labels = map[string]string{project.LabelProject: "app", project.LabelComposeService: "db", project.LabelHash: "1"}
+	text, err := json.Marshal(details)
+
+	header := http.Header{"Date": {now.Format(http.TimeFormat)}}
+
+	return &http.Response{StatusCode: http.StatusOK, Header: header, Body: io.NopCloser(bytes.NewReader(text))}, err
+}
+
+func TestEarlyProbeCountsOnceTheSuccessorListens(t *testing.T) {
+	for _, test := range []struct {
+		container healthyContainer
+		former    []string
+		want      string
+	}{
+		{healthyContainer{}, []string{"5432/tcp"}, "starting"},
+		{healthyContainer{ports: []agent.Port{{Protocol: "tcp", Number: 5432}}}, []string{"5432/tcp"}, "healthy"},
+		{healthyContainer{age: 12 * time.Second}, []string{"5432/tcp"}, "healthy"},
+		{healthyContainer{}, nil, "healthy"},
+	} {
+		h := &Host{Link: link{Docker: test.container, Agent: test.container}, projectName: "app"}
+		h.Gate = &gate{host: h}
+		h.Gate.ExpectSuccessors(map[string]survey.Expectation{"db": {Former: test.former}})
+
+		if got, err := h.Inspect(t.Context(), "c1"); err != nil || got.State.Health.Status != test.want {
+			t.Errorf("%+v: the container is %s, %v", test, got.State.Health.Status, err)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package recorder
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 
@@ -51,7 +52,7 @@ func (r *Recorder) judgeServices(ctx context.Context, services []string) (servin
 			defer mu.Unlock()
 
 			isUnknown := err != nil || (balancedErr != nil && c.Labels[project.LabelService] != "")
-			if !isUnknown && r.isServing(c, latest, balanced) {
+			if !isUnknown && r.isServing(c, latest, balanced) && !r.lacksPort(h, c, latest) {
 				serving[c.Service(r.Project.Name)] = true
 			} else {
 				failed[c.Service(r.Project.Name)] = true
@@ -72,4 +73,34 @@ func (r *Recorder) isServing(c survey.Container, latest fleet.Details, balanced 
 	hasJustRestarted := latest.RestartCount > 0 && latest.Uptime < readiness.ProofTime
 
 	return isReady && !hasJustRestarted
+}
+
+// lacksPort reports whether a failed deployment has left a container without a health check that does not listen as its
+// predecessor did.
+func (r *Recorder) lacksPort(h *fleet.Host, c survey.Container, latest fleet.Details) bool {
+	expected := r.Plan.Readiness.Expect(&h.Facts, c.Service(r.Project.Name))
+	ports, isKnown := h.Listening[c.ID]
+
+	return expected.IsOwed && isKnown && latest.State.Health.Status == "" && expected.FindMissing(ports, latest.Config.ExposedPorts) != ""
+}
+
+// noteListening records where the command's services listen, for the next command if this one fails.
+func (r *Recorder) noteListening() {
+	for _, service := range r.Request.Services {
+		listening := map[string][]string{}
+		maps.Copy(listening, r.record.Of(service).Listening)
+
+		for _, h := range r.Survey.HostsOf(r.Project, service) {
+			if expected := r.Plan.Readiness.Expect(h, service); expected.MustListen() {
+				listening[h.ID] = expected.Former
+			}
+		}
+		r.record.Of(service).Listening = listening
+	}
+}
+
+func (r *Recorder) forgetListening() {
+	for _, service := range r.Request.Services {
+		r.record.Of(service).Listening = nil
+	}
 }

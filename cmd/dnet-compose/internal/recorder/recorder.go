@@ -218,6 +218,7 @@ func (r *Recorder) Begin(ctx context.Context) error {
 		r.pending.Settings = r.sumPlannedSettings()
 		r.pending.NewFiles = fileplan.ListServicesWithNewFiles(r.Project, r.observe(), r.Plan)
 	}
+	r.noteListening()
 	r.record.Begin(r.pending, r.store.FingerprintHosts(r.fleet.Hosts))
 
 	if r.Survey.IsComplete {
@@ -280,6 +281,9 @@ func (r *Recorder) End(ctx context.Context, outcome versions.Outcome, wasEdited 
 
 	changed := r.record.Settle(outcome)
 	r.recordCheckout(outcome.Succeeded)
+	if outcome.Succeeded {
+		r.forgetListening()
+	}
 
 	if r.Survey.IsComplete {
 		r.settleData(ctx)

@@ -20,6 +20,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/record"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/recorder"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -83,9 +84,26 @@ func NewExecutor(planned *plan.Plan, config Config) *Executor {
 		for _, c := range h.ContainersOf(e.Project, h.Services(e.Project.Name)...) {
 			e.formerServices = append(e.formerServices, c.Labels[project.LabelService])
 		}
+		h.Gate.ExpectSuccessors(e.listSuccessors(planned, h))
 	}
 
 	return e
+}
+
+// listSuccessors returns what is expected of the services whose new containers on a host follow earlier ones.
+func (e *Executor) listSuccessors(planned *plan.Plan, h *fleet.Host) map[string]survey.Expectation {
+	if planned.Readiness == nil { // the command starts no container
+		return nil
+	}
+
+	successors := map[string]survey.Expectation{}
+	for _, service := range e.Project.ServicesOn(h.Name, e.Project.All()) {
+		if expected := planned.Readiness.Expect(&h.Facts, service); expected.IsSuccessor || e.Options.Kind == plan.Restore {
+			successors[service] = expected
+		}
+	}
+
+	return successors
 }
 
 // Execute carries out actions in their order, or shows them in a dry run. When ctx ends, it stops at the next point
