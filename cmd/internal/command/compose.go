@@ -223,6 +223,7 @@ func configureVerb(cmd *cobra.Command) {
 	if name == "up" {
 		cmd.Example = "  dnet compose up --dry-run\n  dnet compose up --build web\n  dnet compose up --move-data db"
 		flags.Bool("close-ports", false, "close the project's ports on the hosts that compose.hosts does not list")
+		flags.String("take-over", "", "get the data and networks of this `project`, which must be down, as after a renaming")
 		flags.Bool("follow", false, "then show the logs of all hosts, until the services have ended or you interrupt it")
 	}
 

@@ -60,6 +60,7 @@ func ownFlags() []string {
 		"move-data",
 		"on",
 		"overwrite-files",
+		"take-over",
 		"wait",
 		"wait-timeout",
 		"without",
@@ -140,6 +141,7 @@ func parseRequest(call command.ComposeCall) plan.Request {
 
 		OverwriteFiles: flags.IsSet("overwrite-files"),
 		ClosePorts:     flags.IsSet("close-ports"),
+		TakeOver:       flags.Value("take-over"),
 	}
 }
 

@@ -31,6 +31,8 @@ type Marking struct {
 // Place describes a path without reading the data there.
 type Place struct {
 	Exists bool
+	// IsSpecial is true for a socket, a device or a pipe.
+	IsSpecial bool
 	// Resolved is the path without symbolic links.
 	Resolved string
 	// Mark is nil unless the data is superseded.
@@ -42,9 +44,10 @@ func Inspect(paths []string) map[string]Place {
 	places := map[string]Place{}
 
 	for _, path := range paths {
-		switch _, err := os.Stat(path); {
+		switch info, err := os.Stat(path); {
 		case err == nil:
-			places[path] = Place{Exists: true, Resolved: mounted.Resolve(path), Mark: parseMark(readAttribute(path))}
+			isSpecial := !info.IsDir() && !info.Mode().IsRegular()
+			places[path] = Place{Exists: true, IsSpecial: isSpecial, Resolved: mounted.Resolve(path), Mark: parseMark(readAttribute(path))}
 		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 			places[path] = Place{}
 		}

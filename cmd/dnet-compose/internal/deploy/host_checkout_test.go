@@ -97,8 +97,8 @@ func TestNamesShareADirectoryButNotItsData(t *testing.T) {
 		s.succeeds("up")
 
 		s.rename("second")
-		s.fails("up --yes", `on host3, service "db" of project app keeps its data in "/srv/app/data"`, "--project-name=app down")
-		s.fails("run db", "keeps its data")
+		s.fails("up --yes", `on host3, service "db" would write to "/srv/app/data", which service "db" of project app has`)
+		s.fails("run db", "would write to")
 
 		s.place(lonely, s.lines)
 		s.rename("second")

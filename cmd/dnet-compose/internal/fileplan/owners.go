@@ -4,16 +4,13 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -102,7 +99,7 @@ func (p *Planner) refuseDirectory(other rival, hosts []*survey.Facts) {
 
 	if other.directory == p.project.Directory() {
 		text += fmt.Sprintf("\nif you mean project %s, leave out --project-name, and have this line in %s:\nproject: name %[1]s\n"+
-			"if you have renamed the project, hand the directory over; named volumes stay with the old name:\n%[3]s",
+			"if you have renamed the project, hand its directory and data over; a volume without the key name stays behind:\n%[3]s",
 			other.project, p.project.FileName(), plan.Numbered(p.listHandOverCommands(other, hosts)))
 	}
 
@@ -111,7 +108,7 @@ func (p *Planner) refuseDirectory(other rival, hosts []*survey.Facts) {
 
 // listHandOverCommands returns the commands that end another project, and give its directory to this one.
 func (p *Planner) listHandOverCommands(other rival, hosts []*survey.Facts) []string {
-	commands := []string{p.asProject(other.project).Command("down", "--remove-orphans")}
+	commands := []string{p.AsProject(other.project).Command("down", "--remove-orphans")}
 	for _, h := range lists.Filter(hosts, func(h *survey.Facts) bool { return h.Ownership.Exists }) {
 		write := lists.CommandLine("tee", path.Join(other.directory, mounted.OwnersFile))
 		if h.Ownership.Sudo {
@@ -121,60 +118,6 @@ func (p *Planner) listHandOverCommands(other rival, hosts []*survey.Facts) []str
 	}
 
 	return append(commands, p.Command("up"))
-}
-
-// CheckSharedData refuses to start a service on a host where the same service of another project writes to one of its paths in the
-// project's directory. Services that already share the path go on.
-func (p *Planner) CheckSharedData(h *survey.Facts, services []string) plan.Plan {
-	directory := p.project.Directory()
-
-	for _, service := range services {
-		paths := p.project.MountedPaths(p.project.Services[service])
-
-		for _, path := range lists.SortedKeys(paths) {
-			isData := paths[path].Writable && path != directory && mounted.Below(path, directory)
-			if !isData || p.hasUsedPath(h, service, path) {
-				continue
-			}
-
-			if other := p.findNamesake(h, service, path); other != "" {
-				p.RefuseAs(cnm.Conflict, "on %s, service %q of project %s keeps its data in %q, which project %s would write to as well\n"+
-					"to run both, give this project another path there, or a named volume; to hand the data over, first run: %s",
-					h.Name, service, other, path, p.project.Name, p.asProject(other).Command("down"))
-			}
-		}
-	}
-
-	return p.Take()
-}
-
-// hasUsedPath reports whether a service has had its data at a path of a host before.
-func (p *Planner) hasUsedPath(h *survey.Facts, service, path string) bool {
-	isRecorded := p.Record != nil && p.Record.Data.Find(service, versions.Location{Path: path}, h.ID) != nil
-
-	return isRecorded || h.UsesData(p.project, project.DataLocation{Path: path})
-}
-
-// findNamesake returns another project whose service of the same name can write to a path of a host, or "".
-func (p *Planner) findNamesake(h *survey.Facts, service, path string) string {
-	for _, c := range h.Containers {
-		other := c.Labels[project.LabelProject]
-		writesPath := slices.ContainsFunc(c.Mounts, func(m survey.Mount) bool { return m.RW && m.Source == path })
-		if other != p.project.Name && c.Service(other) == service && writesPath {
-			return other
-		}
-	}
-
-	return ""
-}
-
-// asProject returns the command's request with the name of another project.
-func (p *Planner) asProject(name string) plan.Request {
-	other := p.Request
-	other.Selectors = lists.Filter(p.Selectors, func(flag string) bool { return !strings.HasPrefix(flag, "--project-name=") })
-	other.Selectors = append(other.Selectors, "--project-name="+name)
-
-	return other
 }
 
 // PlanClaims plans to note the owners in each directory that names none yet. The actions must follow the staging of files,

@@ -46,6 +46,9 @@ func (r Request) listUpArguments(flag string, values ...string) []string {
 		RepeatFlag("--move-data", r.withSources(r.MoveData)),
 		RepeatFlag(flag, added),
 	)
+	if r.TakeOver != "" && flag != "--take-over" {
+		arguments = append(arguments, "--take-over", r.TakeOver)
+	}
 	if r.ClosePorts {
 		arguments = append(arguments, "--close-ports")
 	}
@@ -119,4 +122,12 @@ func Numbered(commands []string) string {
 		lines[i] = fmt.Sprintf("%d. %s", i+1, command)
 	}
 	return strings.Join(lines, "\n")
+}
+
+// AsProject returns the request with the name of another project.
+func (r Request) AsProject(name string) Request {
+	r.Selectors = lists.Filter(r.Selectors, func(flag string) bool { return !strings.HasPrefix(flag, "--project-name=") })
+	r.Selectors = append(r.Selectors, "--project-name="+name)
+
+	return r
 }

@@ -13,10 +13,10 @@ type (
 	ReserveServices struct{ Reservations []override.Reservation }
 	// ReleaseServices ends the project's reservations of dnet services.
 	ReleaseServices struct{ Services []httpapi.BalancedService }
-	// UpdateNames claims or releases the names of the project's services on a network.
+	// UpdateNames claims, takes over or releases the names of the project's services on a network.
 	UpdateNames struct {
-		Network        string
-		Claim, Release []string
+		Network                string
+		Claim, Assign, Release []string
 	}
 	// SetSuperseded replaces the project's list of the containers that get no names on a network.
 	SetSuperseded struct {
@@ -55,6 +55,9 @@ func (a ReleaseServices) Describe() (host string, phrases []string) {
 func (a UpdateNames) Describe() (host string, phrases []string) {
 	for _, name := range a.Claim {
 		phrases = append(phrases, fmt.Sprintf("claim the name %s on network %s", name, a.Network))
+	}
+	for _, name := range a.Assign {
+		phrases = append(phrases, fmt.Sprintf("take the name %s over on network %s", name, a.Network))
 	}
 	for _, name := range a.Release {
 		phrases = append(phrases, fmt.Sprintf("release the name %s on network %s", name, a.Network))

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/ownerplan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
@@ -17,6 +18,7 @@ import (
 // then. It notes the names that another project owns.
 func (p *planner) planNameClaims() {
 	hasNamesakes := p.overrides.HasNamesakes()
+	formerNames := ownerplan.New(p.project, p.Survey, p.Request).ListTakenOver()
 
 	for _, key := range lists.SortedKeys(p.overrides.Overlays) {
 		network := p.overrides.Overlays[key]
@@ -24,6 +26,11 @@ func (p *planner) planNameClaims() {
 		action := plan.UpdateNames{Network: network}
 
 		for _, name := range p.overrides.ListNames(p.Services, key) {
+			if _, isInherited := formerNames[claims.Of(name).Owner()]; isInherited {
+				action.Claim = append(action.Claim, name)
+				action.Assign = append(action.Assign, name)
+				continue
+			}
 			if !claims.Of(name).Has(p.project.Name) {
 				action.Claim = append(action.Claim, name)
 			}
@@ -36,7 +43,7 @@ func (p *planner) planNameClaims() {
 		}
 
 		isExposed := hasNamesakes || bool(p.project.Model.Networks[key].External)
-		if len(action.Claim) > 0 && isExposed && p.hasNetwork(network) && p.Cluster.IsWritable() {
+		if (len(action.Assign) > 0 || (len(action.Claim) > 0 && isExposed)) && p.hasNetwork(network) && p.Cluster.IsWritable() {
 			p.Add(action)
 		}
 	}

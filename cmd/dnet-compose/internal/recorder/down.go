@@ -10,6 +10,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/dataplan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/record"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
@@ -71,8 +72,9 @@ func listSubnets(p *project.Project, found survey.Survey, earlier *versions.Reco
 	return subnets
 }
 
-// End follows a successful down. It drops the volumes that --volumes has removed from the record, and updates the notices.
-func (d *Down) End(ctx context.Context, hasRemovedVolumes bool) error {
+// End follows a successful down. It drops the volumes that --volumes has removed from the record, or has left to other
+// projects, and updates the notices.
+func (d *Down) End(ctx context.Context, actions []plan.Action, hasRemovedVolumes bool) error {
 	if hasRemovedVolumes {
 		errs := fleet.ForEachHost(d.fleet.Hosts, func(_ int, h *fleet.Host) error { return cnm.Wrap(h.Name, h.ReadVolumes(ctx)) })
 		if err := errors.Join(errs...); err != nil {
@@ -83,11 +85,23 @@ func (d *Down) End(ctx context.Context, hasRemovedVolumes bool) error {
 	if d.isDeployed {
 		d.publishNotices(ctx)
 	}
-	if !hasRemovedVolumes || !d.store.IsWritable() || len(d.store.Record.Data) == 0 {
+	if !hasRemovedVolumes || !d.store.IsWritable() || (len(d.store.Record.Data) == 0 && d.store.Record.Outline == nil) {
 		return nil
 	}
 
-	d.store.Record.Data = dataplan.ForgetDeletedVolumes(observe(d.found, d.fleet, d.store))
+	now := observe(d.found, d.fleet, d.store)
+	d.store.Record.Data = dataplan.ForgetDeletedVolumes(now)
+
+	for _, action := range actions {
+		switch a := action.(type) {
+		case plan.TakeDown:
+			d.store.Record.Data = slices.DeleteFunc(d.store.Record.Data, func(entry versions.Copy) bool {
+				return entry.HostID == now.FindHost(a.Host).ID && slices.Contains(a.KeptVolumes, entry.Volume)
+			})
+		case plan.DeleteProject:
+			d.store.Record.IsRemoved = true
+		}
+	}
 
 	return d.store.Save(ctx)
 }

@@ -226,6 +226,7 @@ func (r *Recorder) Begin(ctx context.Context) error {
 		r.publishNotices(ctx)
 	}
 	if r.Request.Kind == plan.Deploy {
+		r.recordOwnership()
 		r.store.UpdateOutline()
 		r.record.Selection = r.Selection
 		for service := range r.pending.Next {

@@ -1,0 +1,81 @@
+package surveyor
+
+import (
+	"context"
+	"slices"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
+	"github.com/docker/libnetwork/httpapi"
+)
+
+// readOthers fills s.found.Others for a command that creates containers or deletes volumes. The records are large, so a project
+// that has only names of its own reads them only until it has its data and networks.
+func (s *surveyor) readOthers(ctx context.Context) error {
+	createsContainers := s.want.Cluster && s.want.Lock && len(s.want.Files) > 0
+	if s.store == nil || !(s.want.Others || (createsContainers && (s.project.MayShare() || s.getsNewResources()))) {
+		return nil
+	}
+
+	parts, err := s.readAllProjects(ctx)
+
+	byProject := map[string][]*versions.Record{}
+	for _, part := range slices.Concat(parts, s.unlistedParts) {
+		byProject[part.Outline.Project] = append(byProject[part.Outline.Project], part.Clone())
+	}
+	delete(byProject, s.project.Name)
+
+	s.found.Others = lists.Map(lists.SortedKeys(byProject), func(name string) *versions.Record { return versions.Merge(byProject[name]) })
+
+	return err
+}
+
+// getsNewResources reports whether a service has a mount or a network that it lacked in the last deployment.
+func (s *surveyor) getsNewResources() bool {
+	record := s.found.Record
+	if record == nil || record.Outline == nil || len(record.Services) == 0 {
+		return true
+	}
+
+	recorded := project.ReadFootprint(*record.Outline)
+	for name, own := range s.project.Footprint() {
+		if !slices.Equal(own.Mounts, recorded[name].Mounts) || !slices.Equal(own.Networks, recorded[name].Networks) {
+			return true
+		}
+	}
+
+	return false
+}
+
+// readAllProjects returns the parts of all projects' records that this project's keepers have. It asks them only once.
+func (s *surveyor) readAllProjects(ctx context.Context) (_ []*versions.Record, err error) {
+	if !s.hasAllParts {
+		ctx, cancel := fleet.WithRequestTimeout(ctx)
+		defer cancel()
+
+		s.allParts, err = s.store.ReadAllProjects(ctx)
+		s.hasAllParts = true
+	}
+
+	return s.allParts, err
+}
+
+// readUnlistedParts reads the records on administrator hosts that compose.hosts does not list. A network spans the cluster, and
+// only its project's hosts know it while that project is down. Like the rest of such a host's survey, this may fail.
+func (s *surveyor) readUnlistedParts(ctx context.Context, hosts []*fleet.Host) {
+	if !s.project.MayShare() {
+		return
+	}
+
+	parts := make([][]*versions.Record, len(hosts))
+	fleet.ForEachHost(hosts, func(i int, h *fleet.Host) error {
+		if slices.ContainsFunc(s.found.Cluster.Hosts, func(m httpapi.Host) bool { return m.ID == h.ID && !m.Worker }) {
+			blobs, _ := h.Link.Agent.ReadBlobs(ctx, versions.PartBlob)
+			parts[i] = versions.ParseOutlined(blobs)
+		}
+		return nil
+	})
+	s.unlistedParts = slices.Concat(parts...)
+}
