@@ -118,7 +118,7 @@ func (p *Provider) runDockerPull(ctx context.Context, h *fleet.Host, name, archi
 func (p *Provider) BuildImages(ctx context.Context, h *fleet.Host, a plan.Build) error {
 	// With IfMissing, the build is the fallback for an optional pull, and skips the images that the pull has brought.
 	services := lists.Filter(a.Services, func(service string) bool {
-		return !a.IfMissing || p.FindServiceImage(h, service) == nil
+		return !a.IfMissing || p.FindServiceImage(h, service) == nil || h.Images.HasOthersBuild(p.project, p.project.ImageOf(service))
 	})
 	if len(services) == 0 {
 		return nil

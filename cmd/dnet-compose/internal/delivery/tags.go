@@ -24,6 +24,7 @@ func (p *Provider) moveTags(ctx context.Context, h *fleet.Host, names []string, 
 	var outcomeRecorders []func(context.Context) error
 	for _, name := range names {
 		planned := images.Move{Name: images.Normalize(name), Project: p.project.Name, Requested: cause == byPullOrBuild}
+		planned.IsBuilt = p.project.Builds(name)
 		recordOutcome, err := p.beginTagMove(ctx, h, planned)
 		if err != nil {
 			return err

@@ -3,6 +3,7 @@ package deploy
 import (
 	"context"
 	"errors"
+	"os"
 	"slices"
 	"strings"
 
@@ -73,6 +74,24 @@ func runLocally(ctx context.Context, call command.ComposeCall, selection target.
 	if files, err := composefile.Find(call.Files, call.Directory, call.Project); err == nil {
 		call.Files = files.Files
 		call.Project.EnvFiles = files.EnvFiles
+	}
+
+	if call.Verb == "config" && len(selection.UsedLines.EnvFiles) > 0 {
+		scratch, err := makeScratchDir()
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(scratch) //nolint:errcheck // it is temporary
+
+		if loaded, err := loadSelection(ctx, call, selection); err == nil { // otherwise Compose shows what it can
+			path, err := loaded.writeEnvReplacement(scratch)
+			if err != nil {
+				return err
+			}
+			if path != "" {
+				call.Files = append(call.Files, path)
+			}
+		}
 	}
 
 	selectors := command.ComposeFlags{"file": call.Files, "env-file": call.Project.EnvFiles, "profile": call.Project.Profiles}

@@ -58,6 +58,7 @@ func (j *job) run(ctx context.Context) error {
 
 	request.OneOff = project.Replica{Host: h.Name, Service: service}
 	planned := planner.Run(j.project, found, request, h.Name, service)
+	planned.Include(j.checkEnvFiles(found, request))
 	if err := j.approve(ctx, planned); err != nil {
 		return err
 	}

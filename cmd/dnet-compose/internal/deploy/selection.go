@@ -12,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
 // A checkout has the files for development beside those for the hosts. This file keeps a forgotten flag from mixing them up.
@@ -119,6 +120,13 @@ func (j *job) checkSelection(record *versions.Record) (plan.Plan, error) {
 	if j.typedVerb == "up" {
 		for _, variable := range j.source.selection.ListIgnored(j.source.Project) {
 			checked.Note("note: %s of .env is not used, because %s selects the project", variable, j.project.FileName())
+		}
+
+		known := j.project.Services.GetProfiles()
+		for _, profile := range j.source.selection.UsedLines.Profiles {
+			if profile != "*" && !slices.Contains(known, profile) {
+				return checked, project.Invalidf("%s: no service has the profile %q; %s", j.project.FileName(), profile, spelling.Hint(profile, known))
+			}
 		}
 	}
 

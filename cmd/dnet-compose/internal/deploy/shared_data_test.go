@@ -163,3 +163,25 @@ func TestRenamedProjectGetsTheData(t *testing.T) {
 		})
 	}
 }
+
+func TestProjectBuildsATagThatAnotherHasBuilt(t *testing.T) {
+	const built = "services: {db: {image: shop, build: ., network_mode: none}}"
+
+	withShop(t, func(s *fakeSite) {
+		s.useTarget("staging", built)
+		s.succeeds("up")
+
+		s.useTarget("app", built)
+		s.succeeds("up")
+		if staging, own := s.host("host3").containers[0], s.host("host3").containers[1]; staging.image == own.image {
+			s.t.Errorf("both projects run the image %s", own.image)
+		}
+
+		s.publish("shop", "released")
+		s.useTarget("third", strings.Replace(built, "build: .,", "", 1))
+		s.succeeds("up")
+		if image := s.host("host3").containers[2].image; image != "released" {
+			s.t.Errorf("a project without a build runs the image %s", image)
+		}
+	})
+}

@@ -22,8 +22,10 @@ import (
 type source struct {
 	*composefile.Project
 	placed *project.Project
-	// written is the project before relocate has added a file to it, or nil.
+	// written is the project before dnet has added files to it, or nil.
 	written *composefile.Project
+	// beforeEnvReplacement is the project before replaceEnvFiles has changed it, or nil.
+	beforeEnvReplacement *project.Project
 	// isOutside is true on a machine that is none of the project's hosts, and does not deploy in place.
 	isOutside bool
 	// selection has led to the files.

@@ -12,7 +12,6 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/surveyor"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/target"
 	"github.com/docker/libnetwork/cmd/internal/setup"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -35,10 +34,7 @@ func (j *job) with(ctx context.Context) error {
 		}
 
 		cmd := exec.CommandContext(ctx, env.LookPath(j.options.Args[0]), j.options.Args[1:]...)
-		cmd.Env = env.Variables
-		if name := j.source.selection.Target; name != "" { // "docker compose" has no flag for it
-			cmd.Env = append(cmd.Env, target.Variable+"="+name)
-		}
+		cmd.Env = j.source.selection.PassOn(env.Variables, j.project.Name)
 		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 		cmd.Stdin = j.Stdin
 		cmd.Stdout = j.Stdout

@@ -127,7 +127,7 @@ func (p *Planner) findFirstImage(g *imageGroup, service string, placedHosts []*s
 			return &candidate{Version: original.Version(g.tag), host: h}
 		}
 
-		if tagged := g.tagCandidate(h); tagged != nil {
+		if tagged := g.tagCandidate(h); tagged != nil && !h.Images.HasOthersBuild(p.project, g.tag) {
 			return tagged
 		}
 	}

@@ -21,6 +21,8 @@ type Move struct {
 	To Fingerprint `json:",omitempty"`
 	// Requested is true for a pull or a build, and false for a delivery.
 	Requested bool `json:",omitempty"`
+	// IsBuilt is true if the project builds that tag. The image may then hold its code and its build arguments.
+	IsBuilt bool `json:",omitempty"`
 	// OriginalID is the image that had the tag before dnet first moved it.
 	OriginalID string `json:",omitempty"`
 }

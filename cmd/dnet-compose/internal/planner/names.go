@@ -43,7 +43,8 @@ func (p *planner) planNameClaims() {
 		}
 
 		isExposed := hasNamesakes || bool(p.project.Model.Networks[key].External)
-		if (len(action.Assign) > 0 || (len(action.Claim) > 0 && isExposed)) && p.hasNetwork(network) && p.Cluster.IsWritable() {
+		isNeeded := len(action.Assign) > 0 || (len(action.Claim) > 0 && isExposed)
+		if isNeeded && p.hasNetwork(network) && p.Cluster.IsWritable() {
 			p.Add(action)
 		}
 	}

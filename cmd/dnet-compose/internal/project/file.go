@@ -62,10 +62,14 @@ func (f File) ParseSelectors() (Selectors, error) {
 	for i, line := range f.splitLines() {
 		hasDirectory = hasDirectory || directoryLine.MatchString(line)
 
+		var err error
 		if match := selectorLine.FindStringSubmatch(line); match != nil {
-			if err := selectors.add(match[1], match[2]); err != nil {
-				return selectors, lineError(f.Name(), i+1, "%v", err)
-			}
+			err = selectors.add(match[1], match[2])
+		} else if isMisspelt(line) { // even a command that needs no host would get the wrong files
+			err = explainReservedLine(line)
+		}
+		if err != nil {
+			return selectors, lineError(f.Name(), i+1, "%v", err)
 		}
 	}
 
@@ -77,6 +81,13 @@ func (f File) ParseSelectors() (Selectors, error) {
 	}
 
 	return selectors, nil
+}
+
+// isMisspelt reports whether a line that is no selectorLine begins like a line of the project or of a service, and is none.
+func isMisspelt(line string) bool {
+	isServiceLine := optionLine.MatchString(line) && strings.Fields(line)[0] == "service"
+
+	return reservedLine.MatchString(line) && !isServiceLine && !directoryLine.MatchString(line) && !keepImagesLine.MatchString(line)
 }
 
 // add adds the value of one selector line.

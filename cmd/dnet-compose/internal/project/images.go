@@ -2,6 +2,7 @@ package project
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -41,6 +42,13 @@ func (p *Project) ImageOf(service string) string {
 	}
 
 	return s.Image
+}
+
+// Builds reports whether one of the project's services builds the image with a name.
+func (p *Project) Builds(image string) bool {
+	return slices.ContainsFunc(p.All(), func(service string) bool {
+		return p.Services[service].Build != nil && images.Normalize(p.ImageOf(service)) == images.Normalize(image)
+	})
 }
 
 // ImageUses returns the images that some services or their hooks run, or that they mount.

@@ -54,7 +54,7 @@ func (s *site) runDown(removesVolumes bool) error {
 		}
 	}
 
-	return down.End(s.t.Context(), removesVolumes)
+	return down.End(s.t.Context(), nil, removesVolumes)
 }
 
 func TestOnlyTheCopyThatIsLeftIsMarked(t *testing.T) {

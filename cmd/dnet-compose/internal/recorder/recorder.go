@@ -35,7 +35,9 @@ type Deployment struct {
 	Selection *versions.Selection
 	// ReadCommit returns the Git commit of the project's files, or "".
 	ReadCommit func(context.Context) string
-	IsDryRun   bool
+	// EnvReplaced lists the services whose env_file has the target's files in the place of the default .env.
+	EnvReplaced []string
+	IsDryRun    bool
 	// Restored has the version that each service gets in a rollback.
 	Restored map[string]*versions.Version
 }
@@ -227,6 +229,7 @@ func (r *Recorder) Begin(ctx context.Context) error {
 	}
 	if r.Request.Kind == plan.Deploy {
 		r.recordOwnership()
+		r.recordEnvReplacement()
 		r.store.UpdateOutline()
 		r.record.Selection = r.Selection
 		for service := range r.pending.Next {

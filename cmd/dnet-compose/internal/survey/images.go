@@ -6,6 +6,7 @@ import (
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 )
 
 // ImageFacts is what a host has reported about the project's images.
@@ -92,6 +93,19 @@ func (f *ImageFacts) OfContainer(c Container) *images.Image {
 func (f *ImageFacts) FindTagMove(name string) (_ images.Move, found bool) {
 	tags := f.Tags[images.Repository(name)]
 	return tags.FindMove(name, f.Find(name))
+}
+
+// HasOthersBuild reports whether dnet has put another project's build under a tag. A move that an earlier release has recorded
+// does not say so, and counts if this project builds the tag too, or no registry has the image.
+func (f *ImageFacts) HasOthersBuild(p *project.Project, name string) bool {
+	move, found := f.FindTagMove(name)
+	image := f.Find(name)
+	if !found || image == nil || move.Project == p.Name {
+		return false
+	}
+	isInNoRegistry := image.IsBuilt() || (move.Requested && !image.MayBePulled())
+
+	return move.IsBuilt || p.Builds(name) || isInNoRegistry
 }
 
 // HasImage reports whether Compose considers a container to run an image, and so would not recreate it. Newer releases

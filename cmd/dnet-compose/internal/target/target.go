@@ -71,6 +71,10 @@ func Select(flags Flags) (Selection, error) {
 		return s, s.ExplainMissingFile()
 	}
 
+	if s.Options.ProjectName == "" && os.Getenv(consts.ComposeProjectName) == "" {
+		s.Options.ProjectName = findInheritedName(s.Path)
+	}
+
 	lines, err := s.File.ParseSelectors()
 	if err != nil || lines.IsEmpty() {
 		return s, err

@@ -100,10 +100,14 @@ func TestSelect(t *testing.T) {
 		"other env":     {files: withLines, variable: "COMPOSE_ENV_FILES=.env", want: "replace the line with: --env-file .env"},
 		"other profile": {files: withLines, variable: "COMPOSE_PROFILES=debug,jobs", want: "--profile debug --profile jobs"},
 
-		"two names": {files: map[string]string{"compose.hosts": production + "project: name b"}, want: "compose.hosts:6: an earlier line"},
-		"bad name":  {files: map[string]string{"compose.hosts": "project: name My Shop"}, want: `"My Shop" is no project's name`},
-		"no value":  {files: map[string]string{"compose.hosts": "project: file # a"}, want: "project: file lacks its value"},
-		"Windows":   {files: map[string]string{"compose.hosts": "\ufeff" + strings.ReplaceAll(production, "\n", "\r\n")}, want: asLines},
+		"two names":      {files: map[string]string{"compose.hosts": production + "project: name b"}, want: "compose.hosts:6: an earlier line"},
+		"bad name":       {files: map[string]string{"compose.hosts": "project: name My Shop"}, want: `"My Shop" is no project's name`},
+		"a misspelt key": {files: map[string]string{"compose.hosts": "h1\nproject: env_file a"}, want: `compose.hosts:2: unknown key "env_file"`},
+		"no colon":       {files: map[string]string{"compose.hosts": "h1\nproject env-file a"}, want: `want a line such as "project: directory PATH"`},
+		"no service":     {files: map[string]string{"compose.hosts": "h1\nservice: rollback"}, want: `want "service NAME: OPTION"`},
+		"a host's name":  {files: map[string]string{"compose.hosts": "project.example.com\nproject=ssh://project\nservices web"}, want: "compose.hosts mine"},
+		"no value":       {files: map[string]string{"compose.hosts": "project: file # a"}, want: "project: file lacks its value"},
+		"Windows":        {files: map[string]string{"compose.hosts": "\ufeff" + strings.ReplaceAll(production, "\n", "\r\n")}, want: asLines},
 	} {
 		t.Run(name, func(t *testing.T) {
 			top := enterCheckout(t, test.directory, test.files)
@@ -115,5 +119,26 @@ func TestSelect(t *testing.T) {
 				t.Errorf("got %s\nwant %s", got, test.want)
 			}
 		})
+	}
+}
+
+func TestScriptInheritsTheSelection(t *testing.T) {
+	top := enterCheckout(t, ".", map[string]string{
+		"compose.hosts": production, "compose.staging.hosts": staging, "other/compose.yaml": "services: {web: {image: a}}", "other/compose.staging.hosts": staging,
+	})
+	outer, err := Select(Flags{Target: "staging", Options: declaration.ComposeOptions{ProjectName: "pr-17"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, variable := range outer.PassOn([]string{"COMPOSE_PROJECT_NAME=mine"}, "pr-17") {
+		name, value, _ := strings.Cut(variable, "=")
+		t.Setenv(name, value)
+	}
+
+	for directory, want := range map[string]string{".": "pr-17", "src": "pr-17", "other": "staging"} {
+		t.Chdir(filepath.Join(top, directory))
+		if got := describe(t, Flags{}); !strings.HasPrefix(got, "compose.staging.hosts "+want+" ") {
+			t.Errorf("in %s, the script selects %s", directory, got)
+		}
 	}
 }

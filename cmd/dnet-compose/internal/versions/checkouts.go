@@ -4,6 +4,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 // This file tells whether a checkout is about to undo what another checkout has deployed.
@@ -23,6 +24,16 @@ func (d Definition) Image() string { return decodeKey[string](d, "image") }
 
 func (d Definition) environment() map[string]string {
 	return decodeKey[map[string]string](d, "environment")
+}
+
+// Environment returns the variables as the containers have them. A definition has each "$" doubled.
+func (d Definition) Environment() map[string]string {
+	variables := d.environment()
+	for name, value := range variables {
+		variables[name] = strings.ReplaceAll(value, "$$", "$")
+	}
+
+	return variables
 }
 
 // ListChangedVariables returns the names of the variables that have another value in next, or that next lacks.
