@@ -49,6 +49,8 @@ type history struct {
 	wayBack        *release
 	// written is what the first host's files and image have.
 	written release
+	// pauses is true if a failed release stays until the user rolls it back.
+	pauses bool
 	// hasUploads is true while the project has a service with data in its directory.
 	hasUploads bool
 
@@ -69,6 +71,7 @@ func RunHistory(t testing.TB, site Site, operator Operator, seed uint64, events 
 	h.notef("seed %d", seed)
 
 	h.home = Hosts()[h.random.IntN(len(Hosts()))]
+	h.pauses = seed%2 == 0
 	h.files = release{image: "first", secret: "first"}
 	site.Image(Hosts()[0], "two", "two")
 	h.mustDeploy()
@@ -137,6 +140,9 @@ func (h *history) write() {
 
 	common := fmt.Sprintf("command: %s, restart: always, stop_signal: SIGKILL, "+
 		"healthcheck: {test: '! grep -qsx %s /version', interval: 1s, retries: 3}", command, Bad)
+	if h.pauses {
+		common += ", deploy: {update_config: {failure_action: pause}}"
+	}
 	h.site.Write(first, "compose.yaml", fmt.Sprintf(`name: %[1]s
 services:
   web: {image: one, environment: {VERSION: '%[3]d'}, volumes: ['./%[6]s:/secret:ro'], %[2]s}
@@ -262,6 +268,9 @@ func (h *history) failRelease() {
 		if _, ok := h.run(Fault{}, "up", "--yes"); ok {
 			h.fatalf("up succeeds with a bad image")
 		}
+		if !h.pauses {
+			h.checkRunning("a failed release")
+		}
 	}
 
 	h.wayBack = &before
@@ -275,6 +284,10 @@ func (h *history) repairWorker() {
 	h.write()
 	if _, ok := h.run(Fault{}, "up", "--yes"); ok {
 		h.fatalf("up succeeds with a bad worker")
+	}
+	if !h.pauses {
+		h.checkRunning("a release that has failed at the worker")
+		h.files.webVersion = h.running.webVersion
 	}
 
 	h.files.hasBadWorker = false

@@ -18,6 +18,8 @@ type oracle struct {
 	state map[string]Host
 	// jobStart is when the job last started.
 	jobStart time.Time
+	// hasRolledBack is true if the last up has failed, and has rolled services back.
+	hasRolledBack bool
 	// volumes and own hold contents that must never change, keyed by "host:name". own is for files that were written
 	// directly on a host, rather than copied there.
 	volumes, own map[string]string

@@ -95,7 +95,8 @@ func (s *story) checkConditions() {
 	}
 }
 
-// lastStart returns when the last command has started the replicas of a service that a dependent on a host waits for.
+// lastStart returns when the last command has started the replicas of a service that a dependent on a host waits for. If
+// the command has also rolled back, the starts of its deployment count.
 func (s *story) lastStart(v service, dependentHost string) (last time.Time) {
 	hosts := v.hosts
 	if slices.Contains(hosts, dependentHost) {
@@ -106,6 +107,9 @@ func (s *story) lastStart(v service, dependentHost string) (last time.Time) {
 		for _, e := range s.state[host].Events {
 			if e.Service == v.name && e.Start && e.Time.After(last) {
 				last = e.Time
+			}
+			if e.Service == v.name && e.Start && s.hasRolledBack {
+				break
 			}
 		}
 	}

@@ -331,7 +331,9 @@ func (s *story) runUp(fault Fault, flags []string) (output string, ok bool) {
 	output += "\n"
 	s.notef("up %s %v: %t\n\t%s", strings.Join(flags, " "), fault, ok, strings.ReplaceAll(strings.TrimSpace(output), "\n", "\n\t"))
 	s.tally["ups"]++
+	s.hasRolledBack = strings.Contains(output, " goes back to its version ")
 	s.observe(true)
+	s.hasRolledBack = false
 	s.checkPrintedCommands(output)
 	switch {
 	case ok:

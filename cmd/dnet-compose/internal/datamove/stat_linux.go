@@ -3,9 +3,12 @@ package datamove
 import (
 	"fmt"
 	"io/fs"
+	"slices"
 	"syscall"
+	"time"
 
 	"github.com/moby/sys/mountinfo"
+	"golang.org/x/sys/unix"
 )
 
 // diskUsage returns a file's share of the disk. Its hard links divide the space among them.
@@ -39,4 +42,31 @@ func describeFileSystem(path string, info *Info) error {
 	}
 
 	return fmt.Errorf("%q has no parent directory", path)
+}
+
+// readChangeTime returns a file's ctime, which no program can set.
+func readChangeTime(info fs.FileInfo) time.Time {
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	if !ok {
+		return info.ModTime()
+	}
+
+	return time.Unix(stat.Ctim.Unix())
+}
+
+// checkOwnClock fails if the times of a path's files may come from another machine.
+func checkOwnClock(path string) error {
+	remote := []uint32{
+		unix.NFS_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC, unix.V9FS_MAGIC,
+	}
+
+	var system syscall.Statfs_t
+	if err := syscall.Statfs(path, &system); err != nil {
+		return &fs.PathError{Op: "statfs", Path: path, Err: err}
+	}
+	if slices.Contains(remote, uint32(system.Type)) {
+		return fmt.Errorf("%q is on a network file system", path)
+	}
+
+	return nil
 }

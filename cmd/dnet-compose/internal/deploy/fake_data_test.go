@@ -177,3 +177,19 @@ func (a *fakeAgent) MarkData(ctx context.Context, marking datamove.Marking) erro
 		return nil
 	})
 }
+
+func (*fakeAgent) ReadClock(context.Context) (time.Time, error) { return time.Now(), nil }
+
+// FindWritten looks only at volumes.
+func (a *fakeAgent) FindWritten(ctx context.Context, q datamove.WriteQuery) (written string, _ error) {
+	err := a.site.step(ctx, false, func() error {
+		for _, path := range q.Paths {
+			if !a.host.volumeAt(path).written.Before(q.Since) {
+				written = path + "/db"
+			}
+		}
+		return nil
+	})
+
+	return written, err
+}

@@ -37,6 +37,8 @@ const (
 	awaitsDatabase = "awaits its database"
 	// losesItsWorker listens after 8 s, and exits with 3 after 11 s.
 	losesItsWorker = "loses its worker"
+	// migrates writes to its volumes as it starts, and savesAtExit as it stops. Both turn unhealthy.
+	migrates, savesAtExit = "migrates", "saves at exit"
 	// listensElsewhere listens on port 9090 instead of 80.
 	listensElsewhere = "listens elsewhere"
 	// slow listens after 10 s, and deaf never does.
@@ -132,7 +134,7 @@ func (c *fakeContainer) state() (state survey.State, restarts int) {
 	case !c.hasCheck:
 	case age < time.Second:
 		state.Health.Status = "starting"
-	case c.image == story.Bad || c.secret == story.Bad || c.sick:
+	case c.image == story.Bad || c.image == migrates || c.image == savesAtExit || c.secret == story.Bad || c.sick:
 		state.Health.Status = "unhealthy"
 	default:
 		state.Health.Status = "healthy"
@@ -158,6 +160,9 @@ func (c *fakeContainer) stateInCrashLoop(age time.Duration) (state survey.State,
 
 // readLastLine returns the last line that "docker logs" prints with the arguments. Reading a crash loop's log takes a while.
 func (c *fakeContainer) readLastLine(args []string) string {
+	if c.image == story.Bad && slices.Contains(args, "--tail=all") {
+		return "the first of many lines\nlog of " + c.image
+	}
 	if c.image != crashesAfterGreeting {
 		return "log of " + c.image
 	}
@@ -223,6 +228,7 @@ func (h *fakeHost) start(c *fakeContainer) {
 			c.secret = string(text)
 		}
 	}
+	h.writeVolumes(c, migrates)
 	h.addEvent(c, true)
 }
 
@@ -230,7 +236,17 @@ func (h *fakeHost) stop(c *fakeContainer) {
 	if !c.started.IsZero() {
 		c.started, c.State = time.Time{}, "exited"
 		c.releaseMounts()
+		h.writeVolumes(c, savesAtExit)
 		h.addEvent(c, false)
+	}
+}
+
+// writeVolumes has a container write to its volumes if it has a certain image.
+func (h *fakeHost) writeVolumes(c *fakeContainer, image string) {
+	for _, m := range c.Mounts {
+		if volume := h.volumes[m.Name]; volume != nil && c.image == image {
+			volume.written = time.Now()
+		}
 	}
 }
 

@@ -98,7 +98,7 @@ func TestOneFailureRemovesAllNewContainersOfAGroup(t *testing.T) {
 		})
 
 		output := s.fails("up", "host2: container app-web-1 is unhealthy", "host1: the new container is removed")
-		if got := s.listServing("web"); got != "1|1|" || strings.Contains(output, "logs web") {
+		if got := s.listServing("web"); got != "1|1|1" || strings.Contains(output, "logs web") {
 			s.t.Errorf("the hosts serve %s after:\n%s", got, output)
 		}
 	})
@@ -217,7 +217,7 @@ func TestSignalDuringTheTrialKeepsTheLastOldReplica(t *testing.T) {
 
 func TestInstancesAreUpdatedInTurn(t *testing.T) {
 	file := func(secondImage string) string {
-		return "services: {db1: {image: 'app:latest', " + checked + "}, db2: {image: '" + secondImage + "', " + checked + "}}"
+		return "services: {db1: {image: 'app:latest', " + checked + ", " + pauses + "}, db2: {image: '" + secondImage + "', " + checked + "}}"
 	}
 	release := func(s *fakeSite, secondImage, content string) {
 		s.Image("host1", "app", content)

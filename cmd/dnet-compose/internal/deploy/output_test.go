@@ -53,7 +53,7 @@ func TestLogsAreAdvisedOnlyForAContainerThatRemains(t *testing.T) {
 		"host1;service web: rollback":    false,
 	} {
 		withSite(t, func(s *fakeSite) {
-			s.place(checkedWeb, lines)
+			s.place("services: {web: {image: app, "+checked+", "+pauses+"}}", lines)
 			s.releaseImages("1")
 
 			s.Image("host1", "app", story.Bad)

@@ -301,26 +301,6 @@ func TestServerThatExitsWithZero(t *testing.T) {
 	}
 }
 
-func TestServiceWithDataIsToldOfItsRollback(t *testing.T) {
-	const file = "{services: {web: {image: app, volumes: ['uploads:/uploads'], " + checked + "}}, volumes: {uploads: {}}}"
-
-	for _, line := range []string{"", ";service web: rollback"} {
-		withSite(t, func(s *fakeSite) {
-			s.place(file, "host1 web"+line)
-			s.releaseImages("v1")
-
-			s.Image("host1", "app", story.Bad)
-			if warns := strings.Contains(s.succeeds("up --dry-run"), "asks for an automatic rollback"); warns != (line != "") {
-				s.t.Errorf("with %q, that up warns is %t", line, warns)
-			}
-			s.fails("up", "run: dnet compose rollback web\n")
-
-			s.succeeds("rollback web")
-			s.runsImages("v1||")
-		})
-	}
-}
-
 func TestRollbackRestartsDependents(t *testing.T) {
 	const file = "services: {api: {image: app}, proxy: {image: proxy, depends_on: {api: {condition: service_started, restart: true}}}}"
 

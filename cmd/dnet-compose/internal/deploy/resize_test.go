@@ -95,6 +95,7 @@ func TestSecondHostStartsFirst(t *testing.T) {
 		s.succeeds("up")
 		s.place(withPort("80"), replicas)
 		s.Image("host1", "app", story.Bad)
+		s.edit("image: app", "image: app, "+pauses)
 		s.fails("up", "unchanged: host1")
 		s.fails("up", "unchanged: host1")
 	})

@@ -97,9 +97,10 @@ func TestRollbackOfFilesAndScaleOnEitherHost(t *testing.T) {
 	}
 }
 
-func TestFailedUpGoesBackOnlyWhenAsked(t *testing.T) {
+func TestFailedUpGoesBackUnlessItPauses(t *testing.T) {
 	tests := []struct{ keys, lines, prints, runs string }{
-		{prints: "run: dnet compose rollback\n", runs: "bad/bad/bad 1/1/1"},
+		{prints: "web is rolled back", runs: "1/1/1 1/1/1"},
+		{keys: pauses, prints: "run: dnet compose rollback\n", runs: "bad/bad/bad 1/1/1"},
 		{keys: "deploy: {update_config: {failure_action: rollback}}", prints: "web is rolled back", runs: "1/1/1 1/1/1"},
 		{lines: ";service web: rollback", prints: "web is rolled back", runs: "1/1/1 1/1/1"},
 	}
@@ -125,7 +126,8 @@ func TestFailedUpGoesBackOnlyWhenAsked(t *testing.T) {
 func TestFailedStartFirstKeepsTheOldFiles(t *testing.T) {
 	for _, lines := range []string{"host1 web", "host2 web", "host2 web;host1 web"} {
 		withSite(t, func(s *fakeSite) {
-			s.releaseVersions(lines+";service web: start-first", "1")
+			s.prepareVersion("1", pauses, lines+";service web: start-first")
+			s.succeeds("up")
 
 			s.Write("host1", "secret", story.Bad)
 			s.fails("up", "has its old files again")
@@ -325,7 +327,7 @@ func TestStartFirstThatCreatesNothingKeepsTheOldFiles(t *testing.T) {
 		const lines = "host2 web;service web: start-first"
 		s.releaseVersions(lines, "1")
 
-		s.prepareVersion("2", "runtime: missing", lines)
+		s.prepareVersion("2", "runtime: missing, "+pauses, lines)
 		s.fails("up", "has its old files again")
 		s.succeeds("restart")
 		s.runsVersions("1/1/1")

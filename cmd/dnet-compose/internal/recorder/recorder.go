@@ -153,7 +153,7 @@ func (r *Recorder) warnOfMissingTargets() {
 			unrecorded = append(unrecorded, service)
 		}
 
-		if !placed.RollsBack(service) {
+		if !placed.AsksForRollback(service) {
 			continue
 		}
 		if obstacle := r.findObstacleToAutomaticRollback(service); obstacle != "" {
@@ -176,9 +176,6 @@ func (r *Recorder) findObstacleToAutomaticRollback(service string) string {
 		return "it is a job, and what a job has done cannot be undone"
 	case target != nil && traits.CheckReturn(target.Traits) != nil:
 		return traits.CheckReturn(target.Traits).Error()
-	case traits.HasData || (target != nil && traits.MayConvertDataOf(target.Traits)):
-		return "it has data, which a new image, command or environment may convert; if such an update fails, run: " +
-			r.Request.RollbackCommand(service) + r.Project.SuggestPlainData(service)
 	default:
 		return ""
 	}

@@ -197,23 +197,17 @@ func TestUserLearnsThatARollbackWouldFail(t *testing.T) {
 
 	for name, test := range map[string]struct {
 		first, second, want string
-		imageHasVolume      bool
 	}{
-		"no obstacle":          {first: plain, second: plain},
-		"data":                 {first: withData, second: withData, want: "but it has data"},
-		"a volume of an image": {first: plain, second: plain, imageHasVolume: true, want: "but it has data"},
-		"a new mount":          {first: plain, second: withData, want: "but that would change its writable mount"},
+		"no obstacle": {first: plain, second: plain},
+		"data":        {first: withData, second: withData},
+		"a new mount": {first: plain, second: withData, want: "but that would change its writable mount"},
 	} {
 		s := newSite(t, test.first, "a;b web")
 		s.deploy("1")
 		s.takeOutput()
 
 		s.place(test.second, "a;b web")
-		c := s.newCommand(plan.Deploy)
-		if test.imageHasVolume {
-			c.fleet.FindHost("b").Images.Find("x").Config.Volumes = map[string]struct{}{"/data": {}}
-		}
-		c.begin()
+		s.newCommand(plan.Deploy).begin()
 
 		if output := s.takeOutput(); !strings.Contains(output, test.want) || (output == "") != (test.want == "") {
 			t.Errorf("%s: got %q, want %q", name, output, test.want)

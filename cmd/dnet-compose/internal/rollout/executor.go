@@ -52,6 +52,10 @@ type Executor struct {
 	LeftBridge bool
 	// KeptOld is the service whose old containers still serve after a failed start-first update, or is empty.
 	KeptOld string
+	// HasFailedStep is true once a run of Compose has failed to replace or start containers.
+	HasFailedStep bool
+	// UnwrittenSince has the replicas that a rollback may replace only if their data has not changed since a time.
+	UnwrittenSince map[project.Replica]time.Time
 	// position counts the groups of steps that have run Compose, and lastPosition is their expected number.
 	position, lastPosition int
 }
@@ -157,6 +161,10 @@ func (e *Executor) runIndivisible(ctx context.Context, count int) error {
 		}
 	}()
 
+	if err := e.stopIfUnwritten(e.Signals.Abort, e.remaining[:count]); err != nil {
+		return err
+	}
+
 	for later := len(e.remaining) - count; len(e.remaining) > later; { // a group takes several actions at once
 		if err := e.runNext(e.Signals.Abort); err != nil {
 			return err
@@ -214,6 +222,11 @@ func (e *Executor) showAction(ctx context.Context, action plan.Action) error {
 	}
 
 	return e.Compose.Run(ctx, e.Fleet.FindHost(step.Host), step.Verb, e.Options.StepFlags(step), step.Services)
+}
+
+// AwaitVerdicts calls health.Watcher.AwaitVerdicts after a failure.
+func (e *Executor) AwaitVerdicts(ctx context.Context, services []string) (busy []string) {
+	return e.watcher.AwaitVerdicts(ctx, services)
 }
 
 // verify runs the final checks: the containers that the command started must be ready and, after "up", no

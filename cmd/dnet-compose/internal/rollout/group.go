@@ -108,6 +108,7 @@ func (e *Executor) runAndWatch(ctx context.Context, runs []*stepRun) error {
 	for i, run := range runs {
 		changed = e.watchStep(run, stopped) || changed
 		if errs[i] != nil {
+			e.HasFailedStep = e.HasFailedStep || !run.isUnread
 			e.watcher.ShowFailedLogs(ctx, run.host, run.Services)
 		}
 	}

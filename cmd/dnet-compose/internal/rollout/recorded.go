@@ -39,7 +39,7 @@ func (e *Executor) endDeployment(hasSucceeded bool) {
 	}
 
 	running, completed := e.watcher.ListReady()
-	outcome := versions.Outcome{Succeeded: hasSucceeded, GotFiles: e.gotFiles, Completed: completed}
+	outcome := versions.Outcome{Succeeded: hasSucceeded, GotFiles: e.gotFiles, Completed: completed, FirstStarts: e.listFirstStarts()}
 	if hasSucceeded {
 		outcome.Running = running
 	}

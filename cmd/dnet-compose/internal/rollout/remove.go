@@ -93,15 +93,24 @@ func (e *Executor) cleanUpUpdate(ctx context.Context, h *fleet.Host, action plan
 	return cnm.Wrap(h.Name, h.RefreshProject(ctx))
 }
 
-// removeContainers stops and removes containers at once. Their volumes stay.
-func (e *Executor) removeContainers(ctx context.Context, h *fleet.Host, ids []string) error {
+// stopContainers stops containers at once.
+func (e *Executor) stopContainers(ctx context.Context, h *fleet.Host, ids []string) error {
+	return cmp.Or(fanout.Each(ids, len(ids), func(_ int, id string) error { return e.stopContainer(ctx, h, id) })...)
+}
+
+func (e *Executor) stopContainer(ctx context.Context, h *fleet.Host, id string) error {
 	stop := "/stop"
 	if e.Options.StopTimeout != "" {
 		stop += "?t=" + url.QueryEscape(e.Options.StopTimeout)
 	}
 
+	return h.Do(ctx, http.MethodPost, fleet.ContainerPath(id)+stop, nil)
+}
+
+// removeContainers stops and removes containers at once. Their volumes stay.
+func (e *Executor) removeContainers(ctx context.Context, h *fleet.Host, ids []string) error {
 	errs := fanout.Each(ids, len(ids), func(_ int, id string) error {
-		if err := h.Do(ctx, http.MethodPost, fleet.ContainerPath(id)+stop, nil); err != nil {
+		if err := e.stopContainer(ctx, h, id); err != nil {
 			return err
 		}
 		return h.Do(ctx, http.MethodDelete, fleet.ContainerPath(id), nil)

@@ -36,7 +36,7 @@ func spareServing(h *fleet.Host, containers []survey.Container) {
 
 // finishStartFirst waits for the new containers on all hosts of a group, and then removes the old ones. failure is the
 // group's error so far. If it is not nil, or a new container fails, all new ones are removed instead, and the old ones
-// keep serving.
+// keep serving. New ones that are only overdue may be migrating data, and stay.
 func (e *Executor) finishStartFirst(ctx context.Context, group []startFirstUpdate, failure error) error {
 	service := group[0].service
 
@@ -48,6 +48,10 @@ func (e *Executor) finishStartFirst(ctx context.Context, group []startFirstUpdat
 	}
 	if failure == nil {
 		return e.finishOnEachHost(ctx, group, "the old containers of "+service+" are stopping", e.retireOld)
+	}
+
+	if health.IsOverdue(failure) && !e.Project.AsksForRollback(service) {
+		return errors.Join(failure, errors.New("the old containers of "+service+" still serve beside the new ones, until the next up"))
 	}
 
 	if err := e.finishOnEachHost(ctx, group, "the new containers of "+service+" are stopping", e.restoreOld); err != nil {

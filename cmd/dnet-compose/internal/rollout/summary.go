@@ -28,6 +28,11 @@ func (e *Executor) AddChangedHosts(other *Executor) {
 	}
 }
 
+// HasChanged reports whether the command has changed a service's containers or files.
+func (e *Executor) HasChanged(service string) bool {
+	return slices.Contains(e.changedServices, service)
+}
+
 // hasUpdatedServices reports whether the command has changed a long-running service. Services that run to completion
 // (jobs) do not count, because every "up" runs them again.
 func (e *Executor) hasUpdatedServices() bool {

@@ -2,6 +2,7 @@ package survey
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -116,4 +117,23 @@ func (s Survey) ListDataPaths(p *project.Project, h *Facts) (paths []string, has
 // ListNotices returns the Docker networks that hold a host's notice about a project.
 func (h *Facts) ListNotices(projectName string) []Network {
 	return lists.Filter(h.Networks, func(n Network) bool { return n.Labels[versions.NoticeLabel] == projectName })
+}
+
+// ListDataOf returns the host's paths to which a service's containers can write, except for plain data. It fails if a volume's
+// files are not at such a path.
+func (h *Facts) ListDataOf(p *project.Project, service string) (paths []string, _ error) {
+	for _, m := range lists.FlatMap(h.ContainersOf(p, service), func(c Container) []Mount { return c.Mounts }) {
+		volume := cmp.Or(h.FindVolume(m.Name), &Volume{Driver: "local"})
+		source := h.mountSource(m)
+
+		switch {
+		case !m.RW, m.Type == types.VolumeTypeTmpfs, volume.Options["type"] == "tmpfs", p.IsPlainData(service, m.Destination):
+		case volume.Driver != "local" || (len(volume.Options) > 0 && project.BindDevice(volume.Options) == ""):
+			return nil, fmt.Errorf("volume %s is not on the host's disk", m.Name)
+		case source != "" && !project.IsSystemPath(source):
+			lists.AddOnce(&paths, source)
+		}
+	}
+
+	return paths, nil
 }

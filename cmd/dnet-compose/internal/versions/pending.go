@@ -3,6 +3,7 @@ package versions
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 )
@@ -36,6 +37,9 @@ type Outcome struct {
 	Containers map[string]Containers
 	// GotFiles lists, by the ID of the host, the services whose mounted files were put in place there.
 	GotFiles map[string][]string
+	// FirstStarts has, by service and by the ID of the host, when the command first started a container on the service's
+	// data. It is nil if the command was killed.
+	FirstStarts map[string]map[string]time.Time
 	// Running and Completed list the services that the command has found running and healthy, or run to their end.
 	Running, Completed []string
 }
@@ -189,6 +193,10 @@ func (r *Record) settleService(service string, outcome Outcome) (isChanged bool)
 		}
 	}
 
+	if isChanged && !r.Pending.IsRollback {
+		recorded.noteTried(service, outcome)
+	}
+
 	next.Replicas = found.replicas
 	if isSame {
 		next.inherit(recorded.Current, outcome)
@@ -201,6 +209,24 @@ func (r *Record) settleService(service string, outcome Outcome) (isChanged bool)
 	r.Services[service] = recorded
 
 	return isChanged
+}
+
+// noteTried updates Tried after a deployment has changed a service. Current must still be the version from before it.
+func (h *ServiceVersions) noteTried(service string, outcome Outcome) {
+	if h.Current != nil && h.Current.Equal(h.Previous) {
+		h.Tried = map[string]time.Time{}
+	}
+
+	// Containers that a successful command has not started can be started unseen.
+	if outcome.FirstStarts == nil || (outcome.Succeeded && len(outcome.FirstStarts[service]) == 0) {
+		h.Tried = nil
+	}
+
+	for id, at := range outcome.FirstStarts[service] {
+		if _, isKnown := h.Tried[id]; !isKnown && h.Tried != nil {
+			h.Tried[id] = at
+		}
+	}
 }
 
 // noteOutcome records whether a command has left the version of a service running, or has seen it complete.
