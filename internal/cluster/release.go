@@ -30,6 +30,9 @@ func (h Host) IsTooOld() bool {
 	return hasRecord && release.IsBefore(h.AnnouncedRelease(), Previous)
 }
 
+// KeepsLocal returns the value for cnm.Node.KeepsLocal.
+func (h Host) KeepsLocal() bool { return !release.IsBefore(h.AnnouncedRelease(), "0.11.0") }
+
 // DescribeRelease names the release of a host that is too old, for a message.
 func (h Host) DescribeRelease() string {
 	return "dnet " + cmp.Or(h.AnnouncedRelease(), "0.5.0 or earlier")

@@ -37,6 +37,14 @@ func arpProtocol() uint16 {
 
 // Probes implements Ports. It opens a packet socket on a tunnel link, for sending liveness probes (ARP) to other hosts.
 func (p ports) Probes(ctx context.Context, link string) (ProbeSocket, error) {
+	s, err := p.openProbeSocket(ctx, link)
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func (p ports) openProbeSocket(ctx context.Context, link string) (*probeSocket, error) {
 	op := fmt.Sprintf("probe hosts by link %q", link)
 	host, err := p.h.space("")
 	if err != nil {
@@ -72,13 +80,24 @@ func (p ports) Probes(ctx context.Context, link string) (ProbeSocket, error) {
 // "synced" flag tells the other host that this daemon can reach the cluster store. The flag is encoded in the probe's
 // target MAC field, because the receiving kernel ignores that field.
 func (s *probeSocket) Send(to netstate.MAC, synced bool) error {
-	message := make([]byte, arpLength)
-	copy(message, []byte{0, 1, 0x08, 0x00, 6, 4, 0, arpRequest})
-	copy(message[arpSenderMAC:], s.mac[:])
-	copy(message[arpTargetIP:], netstate.ProbeAddress().AsSlice())
+	message := newTunnelARP(arpRequest, s.mac)
 	if synced {
 		copy(message[arpTargetMAC:], to[:])
 	}
+	return s.sendFrame(to, message)
+}
+
+// newTunnelARP returns an ARP message for netstate.ProbeAddress, without a sender's IP address.
+func newTunnelARP(operation byte, from netstate.MAC) []byte {
+	message := make([]byte, arpLength)
+	copy(message, []byte{0, 1, 0x08, 0x00, 6, 4, 0, operation})
+	copy(message[arpSenderMAC:], from[:])
+	copy(message[arpTargetIP:], netstate.ProbeAddress().AsSlice())
+	return message
+}
+
+// sendFrame sends an ARP message. It fails only if the link is gone or down.
+func (s *probeSocket) sendFrame(to netstate.MAC, message []byte) error {
 	address := &unix.SockaddrLinklayer{Protocol: arpProtocol(), Ifindex: s.link, Halen: uint8(len(to))}
 	copy(address.Addr[:], to[:])
 	if err := unix.Sendto(s.fd, message, 0, address); errors.Is(err, unix.ENXIO) || errors.Is(err, unix.ENETDOWN) || errors.Is(err, unix.ENODEV) {

@@ -30,6 +30,9 @@ type Ingress struct {
 	// Hosts are the other hosts of the cluster.
 	Hosts []IngressHost
 	Ports []IngressPort
+	// MayStay lists the ports whose new connections are counted, and may be given to a local backend regardless of their
+	// slot. Each must have a ready local backend.
+	MayStay []ServicePort
 	// Disconnected lists the IP addresses of local backends whose open TCP connections must be reset, because the
 	// backends have left their networks since the previous table was applied. The reset affects only published ports
 	// that this table removes, or whose port range it resizes.

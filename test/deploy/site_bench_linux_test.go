@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -18,14 +19,15 @@ import (
 	"github.com/docker/libnetwork/test/stats"
 )
 
-var rounds = flag.Int("rounds", 10, "how many turns each side gets in BenchmarkGoalSite, and a quarter of those in BenchmarkGoalStartWithVIPs")
+var rounds = flag.Int("rounds", 10, "twice the rounds of BenchmarkGoalSite, and a quarter of those of BenchmarkGoalStartWithVIPs")
 
-// nginxScript creates the image "nginx" from this machine's program, with a page of 20 kB.
+// nginxScript creates the image "nginx" from this machine's program, with a page of 20 kB. A client's connection
+// carries 20 requests.
 const nginxScript = `mkdir /run/nginx; cd /run/nginx; mkdir -p etc www tmp var/lib/nginx var/log/nginx
 	cp -L --parents /usr/sbin/nginx $(ldd /usr/sbin/nginx | grep -o '/[^ ]*') .
 	echo root:x:0:0::/:/ >etc/passwd; echo root:x:0: >etc/group; head -c 20000 /dev/urandom >www/index.html
-	common='user root; daemon off; pid /tmp/pid; events {} http { access_log off;'
-	echo "$common server { listen 80; root /www; } }" >etc/app.conf
+	common='user root; daemon off; pid /tmp/pid; events {} http { access_log off; keepalive_requests 20;'
+	echo "$common server { listen 80; root /www; keepalive_requests 100; } }" >etc/app.conf
 	echo "$common upstream up { server app:80; keepalive 32; } server { listen 80;
 		location / { proxy_pass http://up; proxy_http_version 1.1; proxy_set_header Connection ''; } } }" >etc/proxy.conf
 	tar -c . | docker import - nginx`
@@ -34,8 +36,12 @@ const nginxScript = `mkdir /run/nginx; cd /run/nginx; mkdir -p etc www tmp var/l
 type siteCost struct {
 	entries []*host
 	port    int
+	// goal is the highest allowed ratio to the CPU time of plain Compose.
+	goal float64
 
 	requests, ticks, bytes float64
+	// served has the bytes that each host's application has sent.
+	served [3]float64
 }
 
 func findNumber(b *testing.B, pattern string, text []byte) float64 {
@@ -68,11 +74,8 @@ func bytesBetweenHosts(b *testing.B) float64 {
 	return findNumber(b, `bytes (\d+)`, runNft(b, "list table bridge count"))
 }
 
-// takeTurn sends requests to all entries at once, for two seconds.
-func (c *siteCost) takeTurn(b *testing.B) {
-	c.bytes -= bytesBetweenHosts(b)
-	c.ticks -= busyTicks(b)
-
+// sendRequests sends requests to all entries at once, for two seconds, and returns their number.
+func (c *siteCost) sendRequests(b *testing.B) float64 {
 	var requests atomic.Int64
 	check(b, testhost.Together(c.entries, func(h *host) error {
 		out, err := exec.Command("wrk", "-t1", "-c12", "-d2", fmt.Sprintf("http://%s:%d/", h.Address(), c.port)).Output()
@@ -83,15 +86,57 @@ func (c *siteCost) takeTurn(b *testing.B) {
 		return err
 	}))
 
-	c.ticks += busyTicks(b)
-	c.bytes += bytesBetweenHosts(b)
-	c.requests += float64(requests.Load())
+	return float64(requests.Load())
 }
 
-// BenchmarkGoalSite measures a request to nginx in front of an application, on three hosts with and without
-// prefer-local. The baseline is plain Compose on a host without dnet.
+// takeTurn measures one call of sendRequests.
+func (c *siteCost) takeTurn(b *testing.B) {
+	c.bytes -= bytesBetweenHosts(b)
+	c.ticks -= busyTicks(b)
+	c.requests += c.sendRequests(b)
+	c.ticks += busyTicks(b)
+	c.bytes += bytesBetweenHosts(b)
+}
+
+// takeSteadyTurn is takeTurn after the hosts have had time to count the clients. It also notes which application has served them.
+func (c *siteCost) takeSteadyTurn(b *testing.B, hosts []*host) {
+	const readCounters = `cat /proc/$(cat /run/app.pid)/net/dev`
+	addServed := func(sign float64) {
+		for i, h := range hosts {
+			c.served[i] += sign * findNumber(b, `eth0:(?: *\d+ ){8} *(\d+)`, []byte(h.Run(b, readCounters)))
+		}
+	}
+
+	addServed(-1)
+	c.sendRequests(b)
+	c.takeTurn(b)
+	addServed(1)
+}
+
+// report compares the cost with that of plain Compose, and with the goals.
+func (c *siteCost) report(b *testing.B, name string, plain *siteCost) {
+	const goalShare = 45
+
+	cpu := (c.ticks / c.requests) / (plain.ticks / plain.requests)
+	b.ReportMetric(cpu, name+"-cpu-ratio")
+	b.ReportMetric(c.bytes/c.requests, name+"-B/request")
+	if cpu > c.goal {
+		b.Errorf("%s: %.2f of plain Compose's CPU time; the goal is %.2f", name, cpu, c.goal)
+	}
+
+	if total := c.served[0] + c.served[1] + c.served[2]; total > 0 {
+		share := 100 * slices.Max(c.served[:]) / total
+		b.ReportMetric(share, name+"-busiest-%")
+		if share > goalShare {
+			b.Errorf("%s: one application has served %.0f %% of the requests; the goal is %d %%", name, share, goalShare)
+		}
+	}
+}
+
+// BenchmarkGoalSite measures a request to nginx in front of an application, on three hosts: with clients at all hosts, with
+// all clients at one, and with prefer-local. The baseline is plain Compose on a host without dnet.
 func BenchmarkGoalSite(b *testing.B) {
-	const goalCPU, goalBytes = 1.1, 100
+	const goalLocalBytes = 100
 
 	p := project{newFleet(b, 3), b, "proxied"}
 	p.fleet[0].Run(b, nginxScript)
@@ -112,27 +157,32 @@ func BenchmarkGoalSite(b *testing.B) {
 	runNft(b, "add table bridge count; add chain bridge count c { type filter hook forward priority 0; counter; }")
 	b.Cleanup(func() { runNft(b, "delete table bridge count") })
 
+	for _, h := range p.fleet {
+		h.Run(b, `docker inspect --format '{{.State.Pid}}' $(docker ps --quiet --filter name=spread-app) >/run/app.pid`)
+	}
+
+	first := p.fleet[0]
 	plain := &siteCost{entries: []*host{alone, alone, alone}, port: 8080}
-	spread := &siteCost{entries: p.fleet, port: 8081}
-	near := &siteCost{entries: p.fleet, port: 8082}
+	atAll := &siteCost{entries: p.fleet, port: 8081, goal: 1.25}
+	atOne := &siteCost{entries: []*host{first, first, first}, port: 8081, goal: 3.1}
+	near := &siteCost{entries: p.fleet, port: 8082, goal: 1.1}
 	for b.Loop() {
-		for range *rounds {
-			plain.takeTurn(b)
-			spread.takeTurn(b)
-			near.takeTurn(b)
+		for range (*rounds + 1) / 2 {
+			// The other deployments' turns give the hosts time to forget where the last clients have arrived.
+			for _, c := range []*siteCost{atAll, atOne} {
+				c.takeSteadyTurn(b, p.fleet)
+				plain.takeTurn(b)
+				near.takeTurn(b)
+			}
 		}
 	}
 
 	b.ReportMetric(0, "ns/op")
-	for name, c := range map[string]*siteCost{"default": spread, "prefer-local": near} {
-		cpu := (c.ticks / c.requests) / (plain.ticks / plain.requests)
-		bytes := c.bytes / c.requests
-		b.ReportMetric(cpu, name+"-cpu-ratio")
-		b.ReportMetric(bytes, name+"-B/request")
-		b.Logf("%s: %.2f of plain Compose's CPU time, and %.0f bytes between hosts", name, cpu, bytes)
-		if c == near && (cpu > goalCPU || bytes >= goalBytes) {
-			b.Errorf("the goal for %s is %.1f of the CPU time, and under %d bytes", name, goalCPU, goalBytes)
-		}
+	atAll.report(b, "all-hosts", plain)
+	atOne.report(b, "one-host", plain)
+	near.report(b, "prefer-local", plain)
+	if bytes := near.bytes / near.requests; bytes >= goalLocalBytes {
+		b.Errorf("prefer-local: %.0f bytes between hosts for each request; the goal is under %d", bytes, goalLocalBytes)
 	}
 }
 

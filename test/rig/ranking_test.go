@@ -212,7 +212,7 @@ func (l *rankLab) check(when string, client *rig.Container) (tier int) {
 	}
 	want, tier := l.expected(l.backends, h, l.preferLocal, true)
 	same("the VIP's rules", l.holding(client.Backends(l.service.IPv4.Addr())), want)
-	said, to := why.AtVIP(h.View(), l.shop.ID, "web", true, func(string) string { return "" })
+	said, to := why.AtVIP(h.View(), h.View().Members(client.Sandbox.ID), l.shop.ID, "web", true, func(string) string { return "" })
 	same("why, for the VIP", l.called(func(b *rig.Container) bool { return len(to) > 0 && strings.Contains(said, b.Endpoint.Name) }), want)
 
 	want, _ = l.expected(l.backends, h, false, true)

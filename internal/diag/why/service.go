@@ -39,7 +39,7 @@ func (w *walk) translateVIP(e engine.Inside, networkID, service string) bool {
 		return false
 	}
 
-	what, backends := AtVIP(e.View(), networkID, service, w.packet.destination.Is4(), w.onHostSuffix)
+	what, backends := AtVIP(e.View(), w.Members[w.packet.container.ID], networkID, service, w.packet.destination.Is4(), w.onHostSuffix)
 	if len(backends) == 0 {
 		w.saveMissingBackends(networkID, service)
 		advice := "list its backends: " + shellcmd.Line("dnet service inspect", service)
@@ -60,12 +60,19 @@ func (w *walk) translateVIP(e engine.Inside, networkID, service string) bool {
 const noBackends = "it has no backends"
 
 // AtVIP says what happens to a connection to a service's VIP in one IP family, and returns the addresses of the
-// backends that may get it. The onHostSuffix function returns the words that name a backend's host.
+// backends that may get it. The client has the given endpoints. The onHostSuffix function returns the words that name a backend's host.
 func AtVIP(
-	v *cnm.View, networkID, service string, ipv4 bool, onHostSuffix func(id string) string,
+	v *cnm.View, client []*cnm.Endpoint, networkID, service string, ipv4 bool, onHostSuffix func(id string) string,
 ) (what string, targets []netip.Addr) {
 	directory := cnm.DirectoryOf(v, networkID)
-	chosen, rank := directory.BehindVIP(directory.Service(service), ipv4)
+	named := directory.Service(service)
+	chosen, rank := directory.BehindVIP(named, ipv4)
+	which := describeRank(rank)
+	if replica := cnm.ReplicaOf(v, client); replica.StaysLocal(directory.SpreadOf(&named, chosen, rank, ipv4)) {
+		chosen = slices.DeleteFunc(chosen, func(b cnm.Backend) bool { return b.Host != "" })
+		which = fmt.Sprintf(" on this host (the client is a replica of %q, which is spread over the hosts in the same way)", replica.Service)
+	}
+
 	var names []string
 	for _, backend := range chosen {
 		names = append(names, fmt.Sprintf("%q%s", backend.Names[0], onHostSuffix(backend.Host)))
@@ -74,11 +81,11 @@ func AtVIP(
 
 	if chosen != nil {
 		return fmt.Sprintf("each connection goes to one of its backends%s, %s; the path to the first follows",
-			describeRank(rank), strings.Join(names, ", ")), targets
+			which, strings.Join(names, ", ")), targets
 	}
 
 	var reasons []string
-	for _, backend := range directory.Backends(directory.Service(service)) {
+	for _, backend := range directory.Backends(named) {
 		reason := cmp.Or(backend.Reason, "it has no address in that IP family")
 		reasons = append(reasons, fmt.Sprintf("%q%s: %s", backend.Names[0], onHostSuffix(backend.Host), reason))
 	}
@@ -209,10 +216,18 @@ func (w *walk) followPublishedService(service engine.PublishedService) {
 		w.translateToLocalBackend(service)
 		w.trace.translate(diag.PlaceHost,
 			fmt.Sprintf("%s: each connection goes to one of its %d backends%s, %d of which are on this host; "+
-				"the path to a local one follows",
-				what, readyBackends, describeRank(service.Rank), len(service.Own)))
+				"%sthe path to a local one follows",
+				what, readyBackends, describeRank(service.Rank), len(service.Own), describeStaying(service.StayingPercent)))
 		w.routePacket()
 	}
+}
+
+// describeStaying returns the part of a message that says how many connections a published port keeps on this host.
+func describeStaying(percent int) string {
+	if percent == 0 {
+		return ""
+	}
+	return fmt.Sprintf("clients are using all hosts with backends, so this host keeps %d %% of its new connections; ", percent)
 }
 
 // translateToLocalBackend rewrites the packet's destination to the service's first backend on this host, and records

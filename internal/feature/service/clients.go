@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -20,10 +22,18 @@ type client struct {
 	// departed holds the addresses of former backends to which the sandbox may still have connections that must be
 	// ended. Feature.mu guards it.
 	departed sys.Departed
-	// sticky holds the backends that this sandbox uses for session affinity. It has an entry for each VIP group in
-	// which a service has session affinity. It is nil until the sandbox's existing backends have been read from the
-	// kernel. Only Feature.describe uses this field.
-	sticky map[*group]*netstate.BalancerGroup
+	// seesSpread is true if the sandbox's rules depend on whether it is a cnm.Replica.
+	seesSpread atomic.Bool
+
+	// Only Feature.describe uses the following fields.
+
+	// copies holds the sandbox's own version of each VIP group in which it may not use all backends: those with session
+	// affinity, and, if it is a replica, those with a spread.
+	copies map[*group]*netstate.BalancerGroup
+	// replica is the one for which the copies were made.
+	replica cnm.Replica
+	// wasSticky is true if the last table had a service with session affinity, so that copies has its backend.
+	wasSticky bool
 }
 
 // maxWriters is the maximum number of sandboxes whose VIP rules are written concurrently. A container that stalls its
@@ -98,7 +108,7 @@ func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 			return core.Kept{}, nil
 		}
 
-		want, err := f.describe(ctx, sb, endpoints, c)
+		want, err := f.describe(ctx, v, sb, endpoints, c)
 		departed.Reset = f.exceptServing(endpoints, departed.Reset)
 		return core.InSandbox(sb, want), err
 	})
@@ -167,36 +177,66 @@ func (f *Feature) groupsOf(own []*cnm.Endpoint) (out []*group) {
 
 // describe returns a sandbox's load-balancing table. For a service with session affinity, the sandbox keeps its current
 // backend, even if an earlier daemon process chose that backend.
-func (f *Feature) describe(ctx context.Context, sb *cnm.Sandbox, own []*cnm.Endpoint, c *client) (out netstate.Balancers, err error) {
+func (f *Feature) describe(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, own []*cnm.Endpoint, c *client) (out netstate.Balancers, err error) {
 	var observed map[netip.Addr]netip.Addr
 	groups := f.groupsOf(own)
-	if c.sticky == nil && slices.ContainsFunc(groups, (*group).sticky) {
+	isSticky := slices.ContainsFunc(groups, (*group).sticky)
+	if isSticky && !c.wasSticky {
 		if observed, err = f.Container.Balanced(ctx, sb.NamespacePath()); err != nil {
 			return out, err
 		}
 	}
 	before := func(vip netip.Addr) netip.Addr {
-		for _, g := range c.sticky {
+		for _, g := range c.copies {
 			if backends := g.Backends[vip]; len(backends) == 1 {
 				return backends[0]
 			}
 		}
 		return observed[vip]
 	}
-	var sticky map[*group]*netstate.BalancerGroup
-	for _, g := range groups {
-		copied := g.shared
-		if g.sticky() {
-			if copied = c.sticky[g]; copied == nil {
-				copied = g.of(own, before)
-			}
-			if sticky == nil {
-				sticky = make(map[*group]*netstate.BalancerGroup)
-			}
-			sticky[g] = copied
-		}
-		out.Groups = append(out.Groups, copied)
+
+	var replica cnm.Replica
+	c.seesSpread.Store(slices.ContainsFunc(groups, (*group).hasSpread))
+	if c.seesSpread.Load() {
+		replica = cnm.ReplicaOf(v, own)
 	}
-	c.sticky = sticky
+
+	copies := make(map[*group]*netstate.BalancerGroup)
+	for _, g := range groups {
+		switch {
+		case !g.sticky() && (!g.hasSpread() || replica.Service == ""):
+			out.Groups = append(out.Groups, g.shared)
+			continue
+		case c.copies[g] != nil && replica.Equal(c.replica):
+			copies[g] = c.copies[g]
+		default:
+			copies[g] = g.of(own, replica, before)
+		}
+		out.Groups = append(out.Groups, copies[g])
+	}
+
+	c.copies, c.replica, c.wasSticky = copies, replica, isSticky
 	return out, nil
+}
+
+// followReplicas rewrites the VIP rules of the containers for which a change may alter cnm.ReplicaOf, although it alters no
+// VIP's backends: when another host is upgraded, or a container gets or loses a host port.
+func (f *Feature) followReplicas(v *cnm.View, c *cnm.Change) {
+	var keeping map[string]bool
+	if c.Cluster != nil {
+		keeping = cnm.HostsKeepingLocal(v)
+	}
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	ids := c.SandboxIDs()
+	if c.Cluster != nil && !maps.Equal(keeping, f.keepingLocal) {
+		f.keepingLocal, ids = keeping, slices.Collect(maps.Keys(f.clients))
+	}
+	for _, id := range ids {
+		if known := f.clients[id]; known != nil && known.seesSpread.Load() {
+			f.Core.Queue.Add(kindClient, id)
+		}
+	}
 }

@@ -152,6 +152,10 @@ func (fakePorts) Probes(context.Context, string) (kernel.ProbeSocket, error) {
 	return nil, cnm.E("", cnm.Unsupported, errors.New("the fake host sends no packets"))
 }
 
+func (fakePorts) Arrivals() (sys.Arrivals, error) {
+	return nil, cnm.E("", cnm.Unsupported, errors.New("the fake host receives no connections"))
+}
+
 func (fakePorts) Segments(context.Context, netip.Addr) ([]netstate.Segment, error) { return nil, nil }
 
 func (fakePorts) Uplink(context.Context, netip.Addr) (netstate.Uplink, error) {

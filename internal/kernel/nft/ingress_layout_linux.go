@@ -85,8 +85,8 @@ func newIngressLayout(f family, v ingressVariant) ingressLayout {
 		{name: setFront, key: types(proto, service, slot), data: types(nftables.TypeVerdict)},
 		{name: setBack, key: types(proto, service, slot), data: types(address, service)},
 	}
-	l.shapes = append(l.shapes, rangeShapes(address)...)
-	l.chains = append(l.noting(v.lastHost), l.came(), l.back(), l.take(), l.decide(), l.trueSource())
+	l.shapes = slices.Concat(l.shapes, rangeShapes(address), f.stayShapes())
+	l.chains = append(l.noting(v.lastHost), l.came(), l.back(), l.stay(), l.take(), l.decide(), l.trueSource())
 	l.chains = append(l.chains, l.deciding()...)
 	l.chains = append(l.chains, l.routing()...)
 	l.chains = append(l.chains, l.restoring(v.mtu)...)
@@ -239,6 +239,9 @@ func (l ingressLayout) decide() chain {
 // take returns the chain that assigns a new connection to another host or to a local backend.
 func (l ingressLayout) take() chain {
 	rules := []rule{static("skip packets to other addresses than the host's", isNotLocal(&expr.Fib{FlagDADDR: true}), leave())}
+	if !l.variant.alone {
+		rules = append(rules, enterStay())
+	}
 	for _, s := range l.variant.slottings {
 		rules = append(rules,
 			static("forward to the host of the client's slot", l.slot(s), verdictMap(setFront)),

@@ -215,6 +215,11 @@ func (l ingressLayout) elements(want *netstate.Ingress) setElements {
 			}
 		}
 	}
+	for _, p := range want.MayStay {
+		if p.IPv6 == (l.suffix == ipv6) {
+			out[setMayStay].put(nil, port(p.Port))
+		}
+	}
 	tags := make(map[uint16]bool)
 	for _, p := range want.Ports {
 		protocol, slots := []byte{byte(p.Protocol)}, p.IPv4

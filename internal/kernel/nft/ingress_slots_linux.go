@@ -59,13 +59,22 @@ func (l ingressLayout) slot(s slotting) match { return l.slotBy(destinationPort(
 // service, and a load-balancing slot. The "second" expression loads the second field. The slot is a hash of the source
 // address and, without affinity, the source port.
 func (l ingressLayout) slotBy(second match, s slotting) match {
-	const chooser = unix.NFT_REG32_08 // past the registers of the map's key
-	source, length := l.address(l.source, chooser), l.bytes
-	if !s.affinity {
-		source = append(source, &expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offsetSourcePort, Len: 2, DestRegister: chooser + l.bytes/4})
-		length += 4
-	}
+	source, length := l.loadClient(!s.affinity)
 	return all(source, transport(), second, match{
-		&expr.Hash{SourceRegister: chooser, DestRegister: behindTwo, Length: length, Modulus: uint32(s.size), Offset: s.first(), Seed: slotSeed, Type: expr.HashTypeJenkins},
+		&expr.Hash{SourceRegister: clientRegister, DestRegister: behindTwo, Length: length, Modulus: uint32(s.size), Offset: s.first(), Seed: slotSeed, Type: expr.HashTypeJenkins},
 	})
+}
+
+// clientRegister is past the registers of every key that includes a hash of the client.
+const clientRegister = unix.NFT_REG32_08
+
+// loadClient loads the source address, and optionally the source port, into clientRegister. It also returns their length.
+func (f family) loadClient(withPort bool) (source match, length uint32) {
+	source = f.address(f.source, clientRegister)
+	if !withPort {
+		return source, f.bytes
+	}
+
+	sourcePort := &expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offsetSourcePort, Len: 2, DestRegister: clientRegister + f.bytes/4}
+	return append(source, sourcePort), f.bytes + 4
 }

@@ -58,6 +58,7 @@ func everyFeature(t *testing.T, options nft.Options) *scratch {
 	for table, links := range map[string][]string{"libnetwork-one": {"mesh"}, "libnetwork-two": {"mesh", "mesh-enc"}} {
 		want := m.ingress(1)
 		want.BackendMTU = 1370
+		want.MayStay = []netstate.ServicePort{{Port: 8080}, {Port: 8080, IPv6: true}}
 		want.Links, want.Filters = links, parse(t, "filter tcp 172.18.0.2:8080", "clients tcp 172.18.0.2:8080 from 192.0.2.0/24", "filter udp [fd00::2]:8080")
 		want.Ports[0].Addresses = []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("192.0.2.2"), netip.MustParseAddr(longAddress)}
 		kept, shifted := want.Ports[1], want.Ports[0]

@@ -43,6 +43,10 @@ func (ports) Probes(context.Context, string) (sys.ProbeSocket, error) {
 	return nil, Unsupported("liveness probes")
 }
 
+func (ports) Arrivals() (sys.Arrivals, error) {
+	return nil, Unsupported("published services")
+}
+
 func (ports) Segments(context.Context, netip.Addr) ([]netstate.Segment, error) { return nil, nil }
 
 func (ports) Uplink(context.Context, netip.Addr) (netstate.Uplink, error) {

@@ -37,6 +37,8 @@ type Ports interface {
 	DialChecked(ctx context.Context, network, address string) (net.Conn, error)
 	// Probes opens a socket for liveness probes on a tunnel to other hosts.
 	Probes(ctx context.Context, link string) (ProbeSocket, error)
+	// Arrivals gives access to the connection counts of published service ports.
+	Arrivals() (Arrivals, error)
 	// Segments gives access to the host's Ethernet segments. It is used for floating (failover) addresses.
 	Segments
 	// Commands runs the commands of routed floating addresses.
