@@ -15,13 +15,14 @@ import (
 
 // fakeAgent is an agent whose paths are below the root of its host.
 type fakeAgent struct {
-	site  *fakeSite
-	host  *fakeHost
-	store *mounted.Store
+	site    *fakeSite
+	host    *fakeHost
+	store   *mounted.Store
+	guarded []agent.Guarded
 }
 
 func (s *fakeSite) newAgent(h *fakeHost) *fakeAgent {
-	return &fakeAgent{s, h, &mounted.Store{State: s.stateOf(h), Host: h.name}}
+	return &fakeAgent{site: s, host: h, store: &mounted.Store{State: s.stateOf(h), Host: h.name}}
 }
 
 func (a *fakeAgent) close() {
@@ -31,6 +32,9 @@ func (a *fakeAgent) close() {
 		a.host.lockedBy = nil
 	}
 	a.store.Close()
+	if len(a.guarded) > 0 {
+		a.site.armed = append(a.site.armed, a)
+	}
 }
 
 func (a *fakeAgent) paths(paths []string) (out []string) {

@@ -127,6 +127,8 @@ type Details struct {
 		// ExposedPorts has keys such as "53/udp".
 		ExposedPorts map[string]struct{}
 		Healthcheck  probeSchedule
+		// StopTimeout is in seconds, or nil for the default.
+		StopTimeout *int
 	}
 	NetworkSettings struct {
 		Networks map[string]survey.Addresses

@@ -161,6 +161,9 @@ func (e *Executor) runIndivisible(ctx context.Context, count int) error {
 		}
 	}()
 
+	e.guardServices(e.remaining[:count])
+	defer e.endGuards()
+
 	if err := e.stopIfUnwritten(e.Signals.Abort, e.remaining[:count]); err != nil {
 		return err
 	}

@@ -70,6 +70,11 @@ func (e *Executor) moveData(ctx context.Context, action plan.MoveData) error {
 		return errors.Join(err, m.giveUp(ctx, oldContainers))
 	}
 
+	// From here on, the old containers must not run again.
+	if err := m.from.Gate.EndGuard(ctx); err != nil {
+		return errors.Join(err, m.giveUp(ctx, oldContainers))
+	}
+
 	e.markChanged(m.to)
 	if err := m.commit(ctx); err != nil {
 		return fmt.Errorf("%s: %w\nto finish the move, run the command again", m.to.Name, err)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 )
 
 // PlaceholderHash is the checksum of the settings of a container that only passes anonymous volumes on to Compose.
@@ -21,10 +23,7 @@ var AnonymousName = regexp.MustCompile(`^[0-9a-f]{64}$`)
 func (c Container) IsPlaceholder() bool { return c.Hash() == PlaceholderHash }
 
 // RestartPolicy is a container's restart policy, as in docker inspect.
-type RestartPolicy struct {
-	Name              string
-	MaximumRetryCount int
-}
+type RestartPolicy = agent.RestartPolicy
 
 // MovingName returns the name of a container while its restart policy is suspended.
 func MovingName(name string, policy RestartPolicy) string {
