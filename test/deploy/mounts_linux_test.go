@@ -20,7 +20,7 @@ func TestChangedMounts(t *testing.T) {
 	p.run("cp tunnel.conf new; mv new tunnel.conf; echo edited >pages/page; dnet compose up --dry-run",
 		"host1: would keep tunnel", "host1: would keep client", "host2: would keep tunnel", "host2: would keep client")
 
-	p.fails("echo typo >new; mv new tunnel.conf; dnet compose up", "mounts-tunnel-1 is unhealthy", "the last output")
+	p.fails("echo typo >new; mv new tunnel.conf; dnet compose up", "mounts-tunnel-1 is unhealthy", "the output of container")
 	p.run("echo good2 >new; mv new tunnel.conf; dnet compose up --dry-run; dnet compose up",
 		"host2: would recreate tunnel: a mounted file or directory has changed\n", "host2: would recreate client: it shares")
 	p.each("docker exec mounts-tunnel-1 cat /tunnel.conf /scratch/file", "good2 kept|good2 kept")

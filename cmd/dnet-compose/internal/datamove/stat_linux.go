@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/moby/sys/mountinfo"
-	"golang.org/x/sys/unix"
 )
 
 // diskUsage returns a file's share of the disk. Its hard links divide the space among them.
@@ -56,15 +55,13 @@ func readChangeTime(info fs.FileInfo) time.Time {
 
 // checkOwnClock fails if the times of a path's files may come from another machine.
 func checkOwnClock(path string) error {
-	remote := []uint32{
-		unix.NFS_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC, unix.V9FS_MAGIC,
-	}
+	const nfs, cifs, smb2, ceph, fuse, v9fs = 0x6969, 0xff534d42, 0xfe534d42, 0x00c36400, 0x65735546, 0x01021997 // from linux/magic.h
 
 	var system syscall.Statfs_t
 	if err := syscall.Statfs(path, &system); err != nil {
 		return &fs.PathError{Op: "statfs", Path: path, Err: err}
 	}
-	if slices.Contains(remote, uint32(system.Type)) {
+	if slices.Contains([]uint32{nfs, cifs, smb2, ceph, fuse, v9fs}, uint32(system.Type)) {
 		return fmt.Errorf("%q is on a network file system", path)
 	}
 
