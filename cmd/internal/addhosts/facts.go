@@ -68,6 +68,7 @@ type facts struct {
 	dockerVersion  string
 	dockerGroup    string
 	dockerFirewall string
+	isDockerSnap   bool
 
 	// firewall is ufw, firewalld or empty.
 	firewall      string
@@ -124,6 +125,7 @@ func parseFacts(text string) facts {
 		hostsJSON:       values["host"],
 		dockerVersion:   first("docker"),
 		dockerGroup:     first("docker-group"),
+		isDockerSnap:    has("docker-snap"),
 		dockerFirewall:  first("docker-firewall"),
 		firewall:        first("firewall"),
 		firewallRules:   values["rule"],

@@ -26,11 +26,11 @@ install_it() {
 	esac
 }
 # The output goes to a file, so that a lost connection does not interrupt the package manager. On a new server,
-# unattended upgrades often hold dpkg's lock for a while.
+# unattended upgrades often hold the lock of dpkg or rpm for a while, and neither waits for it here.
 tries=0
-until install_it >"$work/log" 2>&1; do
+until LC_ALL=C install_it >"$work/log" 2>&1; do
 	tries=$((tries + 1))
-	if [ $tries -ge 100 ] || ! grep -q 'locked by' "$work/log"; then
+	if [ $tries -ge 100 ] || ! grep -Eq "locked by|can't create transaction lock.*temporarily unavailable" "$work/log"; then
 		cat "$work/log" >&2
 		exit 1
 	fi

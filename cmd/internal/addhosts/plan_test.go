@@ -139,6 +139,7 @@ func TestPlan(t *testing.T) {
 		"a clone":                              {named: newHost(2, "id host1\n"+ready), refusal: "the ID of host1"},
 		"another release":                      {named: newHost(2, "version 0.6.0\n"+ready), refusal: "run: dnet cluster upgrade host2 --package bin"},
 		"a newer release":                      {named: newHost(2, "version 0.10.0\n"+ready), refusal: "upgrade dnet on this machine"},
+		"a snap":                               {named: newHost(2, "docker-snap\n"+fresh), refusal: "its Docker is a snap"},
 		"no Docker":                            {named: newHost(2, bare+"systemd\n"), refusal: "install Docker 28"},
 		"no systemd":                           {named: newHost(2, bare+"docker 28.0.0\n"), refusal: "no systemd"},
 		"another architecture":                 {named: newHost(2, "machine aarch64\n"+fresh), refusal: "make deb ARCHITECTURE=arm64"},

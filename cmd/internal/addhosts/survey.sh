@@ -39,6 +39,10 @@ if version=$(docker version --format '{{.Server.Version}}' 2>/dev/null); then
 	echo "docker $version"
 	docker info --format '{{.FirewallBackend.Driver}}' 2>/dev/null | each docker-firewall
 	stat -L -c 'docker-group %G' /var/run/docker.sock 2>/dev/null || true
+	grep -ls '/snap\.docker' /proc/[0-9]*/cmdline | while read -r file; do
+		process=${file%/cmdline}
+		if [ "$(cat "$process/comm")" = dockerd ] && [ "$(readlink "$process/ns/net")" = "$(readlink /proc/self/ns/net)" ]; then echo docker-snap; fi
+	done 2>/dev/null
 fi
 
 sed -n "s/^[[:space:]]*socketgroup[[:space:]]*=[[:space:]]*[\"']\([^\"']\{1,\}\).*/configured-group \1/Ip" /etc/default/libnetwork.toml 2>/dev/null || true

@@ -17,10 +17,10 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// restartDaemon restarts the daemon unless it has the version of the installed program. The deb and the rpm restart a
-// running daemon themselves, but the tarball does not.
+// restartDaemon restarts the daemon unless it has the version of the installed program, and $is_outdated is unset. The deb and the rpm
+// restart a running daemon themselves, but the tarball does not.
 const restartDaemon = `installed=$(dnet --version | sed -n 's/^dnet version //p')
-if [ "$(timeout 30 dnet info --format 'daemon-version {{.Version}}' 2>/dev/null)" != "daemon-version $installed" ]; then
+if [ "${is_outdated:-}" ] || [ "$(timeout 30 dnet info --format 'daemon-version {{.Version}}' 2>/dev/null)" != "daemon-version $installed" ]; then
 	systemctl daemon-reload
 	systemctl reset-failed dnet.socket dnet.service || true # or the limit on failed starts may refuse this one
 	systemctl restart dnet.service
@@ -172,12 +172,19 @@ func (p *planner) planHostUpgrade(h *host) error {
 		return fmt.Errorf("it has dnet %s, which is newer than the package; to roll back, see docs/operations/upgrade.md", f.version)
 	}
 
-	needsInstall := order < 0 || isRenamed || f.halfInstalled
+	// All builds from a source archive have one version, so neither it nor the daemon's shows which build the host has.
+	isSameDevelopment := order == 0 && strings.HasSuffix(f.version, "~dev")
+
+	needsInstall := order < 0 || isRenamed || f.halfInstalled || isSameDevelopment
 	if needsInstall {
 		p.addStep(installStep(h, file, p.version))
 	}
 	if needsInstall || f.daemonVersion != f.version {
-		p.addStep(step{host: h, text: describeRestart(f), script: restartDaemon})
+		script := restartDaemon
+		if isSameDevelopment {
+			script = "is_outdated=yes\n" + script
+		}
+		p.addStep(step{host: h, text: describeRestart(f), script: script})
 	}
 	return nil
 }

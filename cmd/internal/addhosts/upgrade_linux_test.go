@@ -125,6 +125,22 @@ func TestUpgradeInstallsRenamedPackage(t *testing.T) {
 	l.wantUpgradeToFail(o, "the package is dnet 0.6.0, not 0.7.0")
 }
 
+func TestUpgradeInstallsAnotherBuildFromSource(t *testing.T) {
+	t.Parallel()
+	const fromSource = "0.7.0~dev"
+
+	l := newLab(t)
+	for _, file := range []string{"host1/version", "host1/running", "source/libnetwork-dnet_" + fromSource + "_amd64.deb"} {
+		l.write(file, fromSource+"\n")
+	}
+	o := l.options()
+	l.moveOutside(&o)
+	o.Package = l.path("source")
+
+	check(t, Upgrade(t.Context(), o))
+	l.wantChanges("1 install", "1 restart")
+}
+
 func TestUpgradeKeepsQuorum(t *testing.T) {
 	t.Parallel()
 	l, o := newOlderCluster(t)

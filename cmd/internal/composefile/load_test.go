@@ -119,3 +119,18 @@ func TestLoad(t *testing.T) {
 		})
 	}
 }
+
+func TestEnvFileThatKeepsDoubling(t *testing.T) {
+	doubling := "A=0123456789\n" + strings.Repeat("A=$A${A}\n", 24)
+
+	for name, files := range map[string]map[string]string{
+		"the project's": {".env": doubling},
+		"a service's":   {"compose.yaml": "services: {web: {image: x, env_file: web.env}}", "web.env": doubling},
+		"an include's":  {"compose.yaml": "include: [sub/c.yaml]", "sub/c.yaml": "services: {web: {image: x}}", "sub/.env": doubling},
+	} {
+		t.Chdir(directoryWith(t, files))
+		if _, err := Load(t.Context(), nil, "", declaration.ComposeOptions{}); !strings.Contains(fmt.Sprint(err), "expand to more than") {
+			t.Errorf("%s: %.200v", name, err)
+		}
+	}
+}

@@ -94,7 +94,7 @@ func Load(ctx context.Context, files []string, directory string, options declara
 	}
 	// s.load has skipped the label files. Check their size first, because the Compose loader reads them without a
 	// limit.
-	if err := checkLabelFiles(out.Project); err != nil {
+	if err := cmp.Or(checkLabelFiles(out.Project), checkEnvFiles(out.Project)); err != nil {
 		return nil, s.loadError(err)
 	}
 	const discardLabelFiles = false

@@ -115,3 +115,18 @@ func TestProjectsThatShareADirectoryGetAWarning(t *testing.T) {
 		s.succeeds("up", "the projects app and staging share")
 	})
 }
+
+func TestCopyOfADirectoryLeavesItsOwnerRunning(t *testing.T) {
+	withOwner(t, func(s *fakeSite) {
+		root := s.host("host3").root
+		s.must(os.CopyFS(root+"/srv/staging", os.DirFS(root+fakeDirectory)))
+
+		s.useTarget("staging", lonely)
+		if output := s.fails("up", "1. ssh -T -o RemoteCommand=none host3 'echo staging | tee /srv/staging/"); strings.Contains(output, "down") {
+			s.t.Errorf("the advice stops the original:\n%s", output)
+		}
+
+		s.must(os.WriteFile(filepath.Join(root, "/srv/staging", mounted.OwnersFile), []byte("staging\n"), 0o644))
+		s.succeeds("up")
+	})
+}

@@ -121,13 +121,13 @@ func TestRollbackWithoutFilesKeepsPolicyLabelsAndSharers(t *testing.T) {
 services:
   vpn: {image: vpn, labels: {%s}}
   client: {image: client, network_mode: 'service:vpn', environment: {VERSION: own}}
-networks: {default: {x-dnet: {policies: {vpn: {to: tier=closed, from: none}}}}}`
+networks: {default: {x-dnet: {policies: {vpn: {to: %s, from: none}}}}}`
 
 	withSite(t, func(s *fakeSite) {
 		s.Image("host1", "client", "client")
 		for i, labels := range []string{"note: old", "note: new, tier: closed"} {
 			s.Image("host1", "vpn", fmt.Sprint(i))
-			s.place(fmt.Sprintf(file, labels), "host1;host2 vpn client")
+			s.place(fmt.Sprintf(file, labels, []string{"note=old", "tier=closed"}[i]), "host1;host2 vpn client")
 			s.succeeds("up")
 		}
 

@@ -193,14 +193,14 @@ func TestRollbackKeepsSecretsAndPolicyLabels(t *testing.T) {
 	const file = `
 services: {web: {image: app, labels: {%s}, volumes: ["./conf:/conf:ro", "./conf/key:/secret:ro"], secrets: [key]}}
 secrets: {key: {file: ./conf/key}}
-networks: {default: {x-dnet: {policies: {web: {to: tier=closed, from: none}}}}}`
+networks: {default: {x-dnet: {policies: {web: {to: %s, from: none}}}}}`
 
 	withSite(t, func(s *fakeSite) {
 		for i, labels := range []string{"note: old", "note: new, tier: closed"} {
 			s.Image("host1", "app", fmt.Sprint(i))
 			s.Write("host1", "conf/page", fmt.Sprint(i))
 			s.Write("host1", "conf/key", fmt.Sprint("key", i))
-			s.place(fmt.Sprintf(file, labels), "host2 web")
+			s.place(fmt.Sprintf(file, labels, []string{"note=old", "tier=closed"}[i]), "host2 web")
 			s.succeeds("up")
 		}
 

@@ -87,6 +87,12 @@ func (p *Planner) listRivals(h *survey.Facts) []rival {
 func (p *Planner) refuseDirectory(other rival, hosts []*survey.Facts) {
 	name := p.project.Name
 
+	if original := p.findOriginalDirectory(other); original != "" {
+		p.Refuse("the directory %q has the file %s of project %s, which is deployed in %q; if this is a copy for project %s, run:\n%s",
+			other.directory, mounted.OwnersFile, other.project, original, name, plan.Numbered(p.listHandOverCommands(other, hosts)[1:]))
+		return
+	}
+
 	ownDirectory := path.Join(path.Dir(other.directory), name)
 	if ownDirectory == other.directory {
 		ownDirectory += "-2"
@@ -104,6 +110,20 @@ func (p *Planner) refuseDirectory(other rival, hosts []*survey.Facts) {
 	}
 
 	p.RefuseAs(cnm.Conflict, "%s", text)
+}
+
+// findOriginalDirectory returns the directory in which a rival is deployed, if the project's directory only has a copy of its
+// OwnersFile, as after "cp -a". Otherwise it returns "".
+func (p *Planner) findOriginalDirectory(other rival) string {
+	isInUse := slices.ContainsFunc(p.Hosts, func(h *survey.Facts) bool { return slices.Contains(h.ListProjectsIn(other.directory), other.project) })
+
+	for _, record := range p.Others {
+		if record.Outline.Project == other.project && record.Outline.Directory != other.directory && other.directory == p.project.Directory() && !isInUse {
+			return record.Outline.Directory
+		}
+	}
+
+	return ""
 }
 
 // listHandOverCommands returns the commands that end another project, and give its directory to this one.

@@ -26,13 +26,14 @@ const (
 // addressText matches what may be an IPv4 or IPv6 address, or a subnet.
 var addressText = regexp.MustCompile(`(\d+(\.\d+){3}|\b[[:xdigit:]]{4}(:[[:xdigit:]]*){2,}|::/0)(/\d+)?`)
 
-// warnOfIPv6 warns when a host first gets a network whose containers cannot reach the outside over IPv6.
+// checkIPv6 refuses a new overlay whose containers could not reach the outside over IPv6, unless compose.hosts asks for its two
+// interfaces. It only warns when a host gets an existing one.
 //
 // Outbound traffic of an overlay goes through docker_gwbridge (cnm.GatewayNetwork), which may lack IPv6. With
 // one_interface, it goes through a gateway on the overlay itself.
-func (p *Planner) warnOfIPv6(key string) {
+func (p *Planner) checkIPv6(key string) {
 	n := p.project.Model.Networks[key]
-	if !project.HasIPv6(n) || n.Internal || p.overrides.HasOneInterface(key) {
+	if !project.HasIPv6(n) || n.Internal || p.overrides.HasOneInterface(key) || p.project.HasNetworkOption(key, project.OptTwoInterfaces) {
 		return
 	}
 
@@ -47,9 +48,9 @@ func (p *Planner) warnOfIPv6(key string) {
 	}
 
 	if len(hosts) > 0 {
-		p.Warn("network %q: its containers on %s lose outbound IPv6; "+
-			"to keep it, add to %s: network %[1]s: one_interface",
-			key, lists.Join(hosts), p.project.FileName())
+		p.WarnOrRefuse(p.isConverted(key), "network %q: its containers on %s lose outbound IPv6; "+
+			"to keep it, add to %s: network %[1]s: one_interface; to do without it: network %[1]s: %[4]s",
+			key, lists.Join(hosts), p.project.FileName(), project.OptTwoInterfaces)
 	}
 }
 
@@ -67,9 +68,9 @@ func (p *Planner) bridgeSubnets(name string) (subnets []netip.Prefix) {
 	return subnets
 }
 
-// warnOfSubnets tells the user which subnets change when a bridge network becomes an overlay, and warns of environment
+// checkSubnetChange tells the user which subnets change when a bridge network becomes an overlay, and checks the environment
 // variables that name the old ones.
-func (p *Planner) warnOfSubnets(key string, create httpapi.NetworkCreate) {
+func (p *Planner) checkSubnetChange(key string, create httpapi.NetworkCreate) {
 	newSubnets := expectedSubnets(create)
 	existing := p.clusterNetwork(create.Name)
 	if existing != nil {
@@ -83,7 +84,7 @@ func (p *Planner) warnOfSubnets(key string, create httpapi.NetworkCreate) {
 	}
 	if isAutomatic && len(oldSubnets) == 0 { // the file may have been written for Docker's bridge
 		to, _ := predictSubnet(newSubnets, true)
-		p.warnOfTrustedRanges(key, netip.MustParsePrefix(usualBridge), to)
+		p.checkTrustedRanges(key, netip.MustParsePrefix(usualBridge), to)
 	}
 
 	for _, from := range oldSubnets {
@@ -97,7 +98,9 @@ func (p *Planner) warnOfSubnets(key string, create httpapi.NetworkCreate) {
 			detail = ", because " + host + " has another route to that subnet"
 		}
 		p.Note("network %q moves from %s to %s%s", key, from, description, detail)
-		p.warnOfTrustedRanges(key, from, to)
+		if len(requestedSubnets(create)) == 0 { // otherwise the user has chosen the new subnet
+			p.checkTrustedRanges(key, from, to)
+		}
 	}
 }
 
@@ -122,9 +125,9 @@ func poolsOf(n httpapi.Network) []netip.Prefix {
 	return lists.Map(n.Subnets, func(subnet httpapi.Subnet) netip.Prefix { return subnet.Pool })
 }
 
-// warnOfTrustedRanges warns of environment variables, such as a list of trusted proxies, that name addresses in a
+// checkTrustedRanges refuses environment variables, such as a list of trusted proxies, that name addresses in a
 // network's old subnet but do not cover its new one. It prints no other part of a value, which may be a secret.
-func (p *Planner) warnOfTrustedRanges(key string, oldSubnet, newSubnet netip.Prefix) {
+func (p *Planner) checkTrustedRanges(key string, oldSubnet, newSubnet netip.Prefix) {
 	coversNew := func(r netip.Prefix) bool { return r.Bits() <= newSubnet.Bits() && r.Contains(newSubnet.Addr()) }
 
 	for _, name := range p.project.All() {
@@ -142,7 +145,7 @@ func (p *Planner) warnOfTrustedRanges(key string, oldSubnet, newSubnet netip.Pre
 			ranges := findRanges(*value)
 			i := slices.IndexFunc(ranges, oldSubnet.Overlaps)
 			if i >= 0 && !slices.ContainsFunc(ranges, coversNew) {
-				p.Warn("service %q: %s names %s, but on the overlay its neighbours have addresses in %s; "+
+				p.WarnOrRefuse(p.isConverted(key), "service %q: %s names %s, but on the overlay its neighbours have addresses in %s; "+
 					"add that range, or give network %q a subnet", name, variable, ranges[i], newSubnet, key)
 			}
 		}

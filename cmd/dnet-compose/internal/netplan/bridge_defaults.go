@@ -18,7 +18,7 @@ import (
 // Docker's setting default-network-opts can restrict all bridge networks of a host, and it does not apply to overlays.
 // This file keeps a project from losing those restrictions.
 
-const optHostBinding = project.BridgePrefix + "host_binding_ipv4"
+const optHostBinding, optICC = project.BridgePrefix + "host_binding_ipv4", project.BridgePrefix + "enable_icc"
 
 // checkBridgeDefaults refuses to turn a network into an overlay if a host's default-network-opts restrict it, because
 // the overlay would ignore them. If the network is an overlay already, it only warns.
@@ -26,9 +26,9 @@ func (p *Planner) checkBridgeDefaults(h *survey.Facts, key string) {
 	declared := p.project.Model.Networks[key]
 	existing, exists := h.FindNetwork(declared.Name)
 	hostUsesNetwork := slices.Contains(p.project.HostsOnNetwork(key), h.Name)
-	if h.BridgeDefaults == nil && !exists && hostUsesNetwork {
-		p.Warn("%s: cannot read Docker's default-network-opts; "+
-			"if they restrict bridge networks, the overlay ignores that", h.Name)
+	if h.BridgeDefaults == nil && !exists && hostUsesNetwork && declared.DriverOpts[optICC] == "" {
+		p.WarnOrRefuse(p.isConverted(key), "%s: cannot read Docker's default-network-opts, whose restrictions an overlay would ignore; "+
+			"give the login sudo there; or, if there are none, set %s to \"true\" in the driver_opts of network %q", h.Name, optICC, key)
 	}
 
 	// An existing bridge keeps the defaults from the time of its creation.

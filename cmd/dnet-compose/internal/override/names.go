@@ -46,3 +46,6 @@ func (o *Set) HasNamesakes() bool {
 func (o *Set) namesBalancer(label, balancer, network string) bool {
 	return o.NameOn(network, strings.TrimSuffix(label, "."+network)) == balancer
 }
+
+// ListLinkAliases returns the names that the "links" of other services give a service on a network.
+func (o *Set) ListLinkAliases(service, key string) []string { return o.findLinkAliases(service, key) }

@@ -12,7 +12,7 @@ func TestTrustedRanges(t *testing.T) {
 	const kept = "ipam: {config: [{subnet: 172.20.0.0/16}]}"
 	for _, test := range []struct{ value, network, want string }{
 		{value: "172.16.0.0/12"},
-		{value: "172.20.0.0/16", want: `warn [service "web": TRUSTED names 172.20.0.0/16, but`},
+		{value: "172.20.0.0/16", want: `refuse service "web": TRUSTED names 172.20.0.0/16, but`},
 		{value: "127.0.0.1, 172.20.0.0/24 10.0.0.0/16", want: "TRUSTED names 172.20.0.0/24, but"},
 		{value: "http://me:secret@172.20.0.1:80/", want: "TRUSTED names 172.20.0.1/32, but"},
 		{value: "[fd12:1::/64]", want: "TRUSTED names fd12:1::/64, but"},
@@ -34,14 +34,16 @@ func TestTrustedRanges(t *testing.T) {
 
 func TestLossOfOutboundIPv6(t *testing.T) {
 	const line = "network default: one_interface"
-	model := projecttest.Load(t, "services: {web: {image: x}}\nnetworks: {default: {enable_ipv6: true}}")
+	model := projecttest.Load(t, "services: {web: {image: x, volumes: ['/var/run/docker.sock:/s'], labels: {traefik.enable: 'true'}}}\n"+
+		"networks: {default: {enable_ipv6: true}}")
 	s := surveytest.NewSite()
 	s.A.Networks = []survey.Network{{Name: "docker_gwbridge", EnableIPv6: true}}
 
-	wantVerdict(t, "two interfaces", surveytest.Place(t, model, "a web;b web;network default: two_interfaces"), s,
-		"its containers on b lose outbound IPv6; to keep it, add to compose.hosts: "+line)
-	wantVerdict(t, "one interface", surveytest.Place(t, model, "a web;b web"), s, "")
+	wantVerdict(t, "two interfaces for a proxy", surveytest.Place(t, model, "a web;b web"), s,
+		`refuse network "default": its containers on b lose outbound IPv6; to keep it, add to compose.hosts: `+line)
+	wantVerdict(t, "one interface", surveytest.Place(t, model, "a web;b web;"+line), s, "refuse <nil>, warn []")
+	wantVerdict(t, "the user's choice", surveytest.Place(t, model, "a web;b web;network default: two_interfaces"), s, "refuse <nil>, warn []")
 
 	deployOverlay(s.B)
-	wantVerdict(t, "deployed", surveytest.Place(t, model, "a web;b web;network default: two_interfaces"), s, "")
+	wantVerdict(t, "deployed", surveytest.Place(t, model, "a web;b web"), s, "refuse <nil>, warn []")
 }

@@ -1,49 +1,97 @@
 package planner
 
 import (
+	"path"
 	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 )
 
-// warnOfDockerSocket warns that a service which mounts docker.sock sees only the containers of its own host. A likely
-// reverse proxy that would miss labelled services gets the warning every time, other services only at their first
-// deployment.
-func (p *planner) warnOfDockerSocket(s types.ServiceConfig) {
+// checkDockerSocket refuses a proxy that mounts docker.sock, and so would miss the labelled services of other hosts. It only warns
+// if the proxy misses them already. Any other service with that socket gets a note at its first deployment.
+func (p *planner) checkDockerSocket(s types.ServiceConfig) {
 	if !slices.ContainsFunc(s.Volumes, project.IsDockerSocket) || p.project.HasServiceOption(s.Name, project.OptDockerAPI) {
 		return
 	}
 
-	onOtherHosts := lists.Filter(lists.SortedKeys(p.project.Model.Services), func(name string) bool {
-		sharesOnlyHost := !p.project.Replicated(s.Name) && slices.Equal(p.project.HostsByService[name], p.project.HostsByService[s.Name])
-		return name != s.Name && !sharesOnlyHost
+	// A proxy on each host of a service sees at least one replica wherever it runs.
+	unseen := lists.Filter(lists.SortedKeys(p.project.Model.Services), func(name string) bool {
+		return name != s.Name && !slices.Equal(p.project.HostsByService[name], p.project.HostsByService[s.Name])
 	})
-	labelled := lists.Filter(onOtherHosts, func(name string) bool { return hasProxyLabels(p.project.Services[name]) })
-
-	isDeployed := slices.ContainsFunc(p.reachableHostsOf(s.Name), func(h *survey.Facts) bool {
-		return h.HasContainerOn(p.project, s.Name)
-	})
-	isFirstDeployment := len(p.networks.Bridges) > 0 || !isDeployed // a project on bridges was started by plain Compose
+	labelled := lists.Filter(unseen, func(name string) bool { return hasProxyLabels(p.project.Services[name]) })
+	hasOtherProxy := slices.ContainsFunc(p.project.All(), func(name string) bool { return p.project.HasServiceOption(name, project.OptDockerAPI) })
 
 	switch {
-	case len(labelled) > 0 && (mayBeProxy(s) || isFirstDeployment):
-		p.Warn("service %q mounts docker.sock, so it does not see the labels of %s on other hosts; "+
-			"if it is the proxy, add to %s: service %[1]s: dockerapi", s.Name, lists.Join(labelled), p.project.FileName())
-	case len(onOtherHosts) > 0 && isFirstDeployment:
-		p.Warn("service %q mounts docker.sock, and sees only the containers of its own host; "+
+	case len(labelled) > 0 && !hasOtherProxy && isProxy(s.Name, s.Image, strings.Join(s.Command, " ")):
+		isAlreadyMissed := !slices.ContainsFunc(append(labelled, s.Name), p.getsNewHost)
+		p.WarnOrRefuse(isAlreadyMissed, "service %q mounts docker.sock, so it does not see the labels of %s on other hosts; "+
+			"give them the same hosts, or add to %s: service %[1]s: dockerapi", s.Name, lists.Join(labelled), p.project.FileName())
+	case len(unseen) > 0 && p.getsNewHost(s.Name):
+		p.Note("note: service %q mounts docker.sock, and sees only the containers of its own host; "+
 			"if it only reads, add to %s: service %[1]s: dockerapi", s.Name, p.project.FileName())
 	}
 }
 
-func mayBeProxy(s types.ServiceConfig) bool {
-	isInImageName := func(word string) bool { return strings.Contains(s.Image, word) }
+// getsNewHost reports whether the command gives a service its first container on some host.
+func (p *planner) getsNewHost(service string) bool {
+	isNew := func(h *survey.Facts) bool { return !h.HasContainerOn(p.project, service) }
 
-	return len(s.Ports) > 0 || slices.ContainsFunc([]string{"proxy", "traefik", "caddy"}, isInImageName)
+	return p.Kind != plan.Restore && slices.Contains(p.Services, service) && slices.ContainsFunc(p.reachableHostsOf(service), isNew)
+}
+
+// checkForeignProxy refuses to put a labelled service on a host that the proxy of its external network does not see.
+func (p *planner) checkForeignProxy(s types.ServiceConfig) {
+	for _, key := range lists.SortedKeys(s.Networks) {
+		network := p.project.Model.Networks[key]
+		if !hasProxyLabels(s) || !bool(network.External) {
+			continue
+		}
+
+		seen, seesAll := p.findForeignProxies(network.Name)
+		for _, h := range p.reachableHostsOf(s.Name) {
+			if len(seen) > 0 && !seesAll && !slices.Contains(seen, h.Name) {
+				p.WarnOrRefuse(p.Kind == plan.Restore || h.HasContainerOn(p.project, s.Name),
+					"service %q: the proxy on %s mounts docker.sock, so it does not see its labels on %s; run it beside the proxy, "+
+						"or deploy the proxy with the line: service NAME: dockerapi", s.Name, lists.Join(seen), h.Name)
+			}
+		}
+	}
+}
+
+// findForeignProxies returns the hosts on which another project's proxy is on a network, and reads Docker's own socket. seesAll is
+// true if a container there has dnet's socket instead.
+func (p *planner) findForeignProxies(network string) (hosts []string, seesAll bool) {
+	for _, h := range p.Hosts {
+		for _, c := range survey.SelectRunning(h.Containers) {
+			if _, isAttached := c.NetworkSettings.Networks[network]; !isAttached || c.Service(p.project.Name) != "" {
+				continue
+			}
+
+			for _, m := range c.Mounts {
+				isOwnSocket := h.DockerAPI != "" && m.Source == h.DockerAPI
+				if isOwnSocket || m.Source == project.DockerAPISocket {
+					seesAll = true
+				} else if path.Base(m.Source) == "docker.sock" && isProxy(c.Labels[project.LabelComposeService], c.Image, "") {
+					lists.AddOnce(&hosts, h.Name)
+				}
+			}
+		}
+	}
+
+	return hosts, seesAll
+}
+
+// isProxy reports whether a service that mounts docker.sock is a reverse proxy, or serves the socket to one.
+func isProxy(name, image, command string) bool {
+	isNamed := func(word string) bool { return strings.Contains(name+" "+image, word) }
+
+	return slices.ContainsFunc([]string{"proxy", "traefik", "caddy"}, isNamed) || strings.Contains(command, "--providers.docker")
 }
 
 func hasProxyLabels(s types.ServiceConfig) bool {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -31,9 +32,14 @@ func (h *Facts) HasVolume(p *project.Project, v types.ServiceVolumeConfig) bool 
 
 // HasDefinition reports whether a volume has the driver, options and labels that the Compose file gives it.
 func (v *Volume) HasDefinition(want types.VolumeConfig) bool {
-	return v.Driver == cmp.Or(want.Driver, "local") &&
-		maps.Equal(v.Options, want.DriverOpts) &&
-		maps.Equal(lists.WithoutPrefixed("com.docker.compose.", v.Labels), want.Labels)
+	return v.HasStorage(want) && maps.Equal(lists.WithoutPrefixed("com.docker.compose.", v.Labels), want.Labels)
+}
+
+// HasStorage is HasDefinition without the labels.
+func (v *Volume) HasStorage(want types.VolumeConfig) bool {
+	isSameDriver := strings.TrimSuffix(v.Driver, ":latest") == strings.TrimSuffix(cmp.Or(want.Driver, "local"), ":latest")
+
+	return isSameDriver && maps.Equal(v.Options, want.DriverOpts)
 }
 
 // Volume is an entry of Docker's list of volumes.
