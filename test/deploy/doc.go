@@ -34,6 +34,9 @@
 // TestGeneratedImages generates other changes: a database, a web service and a second project share one tag, and all images
 // are dated 1970. No service may ever run an image that the user has not asked for, also after "down".
 //
+// TestGeneratedTargets, in simulation only, deploys one checkout as two targets with fixed or own names of volumes, networks and
+// images, and absolute paths. No target may get or delete what the other has, and none is refused without that reason.
+//
 // TestGeneratedHistories removes the traces from which a command could infer the project's history. It runs "down" and "rm"
 // around moves, prunes images, restarts with a new file between releases, reinstalls hosts or cuts their power, rolls back
 // from other hosts without files, and runs the commands that refusals print. On simulated hosts it also deploys from another

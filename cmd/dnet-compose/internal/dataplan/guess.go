@@ -70,6 +70,10 @@ func (p *Planner) mayHaveUsed(h *survey.Facts, service string, v types.ServiceVo
 		return false
 	}
 
+	if p.belongsToNamesake(h, service, d) {
+		return false
+	}
+
 	// The data may belong to another service that is placed on this host and has the same mount. Assume so if the
 	// project has containers here, or if this service has a copy where it is placed.
 	isShared := slices.Contains(p.project.HostsOfServices(p.project.SharesSource(v)), h.Name)
@@ -77,6 +81,23 @@ func (p *Planner) mayHaveUsed(h *survey.Facts, service string, v types.ServiceVo
 	belongsToOtherService := isShared && (hostRunsProject || slices.ContainsFunc(p.reachableHostsOf(service), existsOn))
 
 	return !belongsToOtherService && !p.isEmpty(h, d)
+}
+
+// belongsToNamesake reports whether some data on a host is that of another project's service of the same name, as with a fixed name
+// in two targets. A project that may be this one under its former name does not count.
+func (p *Planner) belongsToNamesake(h *survey.Facts, service string, d project.DataLocation) bool {
+	isMounted := slices.ContainsFunc(h.Containers, func(c survey.Container) bool {
+		owner := c.Labels[project.LabelProject]
+		isIt := func(m survey.Mount) bool { return m.Name == d.Volume && (d.Volume != "" || m.Source == d.Path) }
+		return owner != p.project.Name && c.Service(owner) == service && slices.ContainsFunc(c.Mounts, isIt)
+	})
+
+	return isMounted || slices.ContainsFunc(p.Others, func(other *versions.Record) bool {
+		name := other.Outline.Project
+		isTakenOver := name == p.TakeOver || (p.Record != nil && !p.Record.TakenOver[name].IsZero())
+		mayBeFormerName := isTakenOver || other.Outline.Directory == p.project.Directory()
+		return !mayBeFormerName && other.Data.Find(service, p.project.LocationOf(d), h.ID) != nil
+	})
 }
 
 // isProjectsOwnPath reports whether a writable path on a host is part of the project's files, rather than data that a

@@ -10,7 +10,6 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
-	"github.com/docker/libnetwork/test/deploy/story"
 )
 
 // runOtherVerb simulates Compose for exec, run and the verbs that see all hosts. It reports whether call is one of them.
@@ -38,7 +37,7 @@ func (s *fakeSite) runOtherVerb(ctx context.Context, h *fleet.Host, call fleet.D
 	}
 
 	return true, errors.Join(fanout.Each(containers, len(containers), func(_ int, c survey.Container) error {
-		service := c.Service(story.Name)
+		service := c.Service(s.project.Name)
 		if service == "" || (len(services) > 0 && !slices.Contains(services, service)) {
 			return nil
 		}
