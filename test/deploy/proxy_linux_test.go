@@ -53,8 +53,9 @@ func TestProjectsBehindOneTraefik(t *testing.T) {
 	f := newFleet(t, 1)
 	image(t, f[0], "box", "1")
 	check(t, os.WriteFile(filepath.Join(f[0].Dir, "traefik"), traefik, 0o755))
-	f[0].Run(t, imageScript+`cp /var/lib/traefik /run/box/bin
-		for library in $(ldd /var/lib/traefik 2>/dev/null | grep -o '/[^ ]*'); do cp --parents "$library" /run/box; done
+	// Traefik needs only the dynamic loader.
+	f[0].Run(t, imageScript+`mv /var/lib/traefik /run/box/bin
+		for library in $(ldd /bin/true | grep -o '/[^ ]*'); do cp --parents "$library" /run/box; done
 		image traefik 1`)
 
 	deploy := func(name, file string) string {
