@@ -80,3 +80,10 @@ networks: {front: }`), "a;b")
 		}
 	}
 }
+
+func TestDiscoveryOfReplicas(t *testing.T) {
+	model := projecttest.Load(t, "services: {web: {image: x}, metrics: {image: 'prom/prometheus:v3'}}")
+
+	wantVerdict(t, "replicas", surveytest.Place(t, model, twoReplicas), surveytest.NewSite(), `if service "metrics" finds its containers through DNS, give it the name tasks.web`)
+	wantVerdict(t, "one host", surveytest.Place(t, model, "a;b"), surveytest.NewSite(), "note []")
+}

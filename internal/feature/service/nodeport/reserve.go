@@ -39,6 +39,10 @@ func (f *Feature) reserve(ctx context.Context, wanted map[portKey]publication) (
 		}
 		holder := portmap.Holder{ID: "ingress", Name: fmt.Sprintf("service %q", p.name)}
 		reservation, reserveErr := f.hold(ctx, holder, key.binding(key.port, p.count), p)
+		// A container that is older than its service has the port until it is replaced, and its leaving queues a refresh.
+		if reserveErr != nil && publishesPort(p.ownPorts, key) {
+			continue
+		}
 		if reserveErr != nil {
 			err = errors.Join(err, cnm.Wrap("other hosts publish "+holder.Name+", and this one does not", reserveErr))
 			continue

@@ -30,6 +30,8 @@ type service struct {
 	isAway bool
 	// members are all backends, ready or not, sorted by ID.
 	members []member
+	// ownPorts has the host ports that the backends on this host publish by themselves.
+	ownPorts []cnm.PortBinding
 	// portsOf holds the ports that lead to each backend, by its ID. If it is nil, all ports lead to all backends.
 	portsOf map[string][]cnm.PortBinding
 }
@@ -180,6 +182,9 @@ func (f *Feature) readServices(v *cnm.View, n *cnm.Network) (out []service, know
 			m := f.member(v, backend.Named, remotes.Get(backend.ID))
 			m.rank = cnm.RankOf(backend, entry.PreferLocal)
 			s.members = append(s.members, m)
+			if m.endpoint != nil {
+				s.ownPorts = append(s.ownPorts, listOwnPorts(v, m.endpoint.SandboxID)...)
+			}
 		}
 		slices.SortFunc(s.members, func(a, b member) int { return cmp.Compare(a.id, b.id) })
 
@@ -222,6 +227,17 @@ func (f *Feature) member(v *cnm.View, one cnm.Named, elsewhere *cnm.RemoteEndpoi
 		m.reached = [2]bool{m.targets[four].IsValid(), m.targets[six].IsValid()}
 	}
 	return m
+}
+
+// listOwnPorts returns the host ports that Docker or dnet publishes for one container.
+func listOwnPorts(v *cnm.View, sandboxID string) (ports []cnm.PortBinding) {
+	if sb := v.Sandbox(sandboxID); sb != nil {
+		ports = slices.Clone(sb.Runtime.Published)
+	}
+	for _, ep := range v.Members(sandboxID) {
+		ports = append(ports, ep.Published...)
+	}
+	return ports
 }
 
 // portKey identifies a published host port. A port range is identified by its first port.
