@@ -55,8 +55,9 @@ func (p project) leaveBridge() {
 }
 
 func (p project) update() {
-	p.fails("VERSION=bad dnet compose up", "host1: container store-web-1 is unhealthy", "changed: host1; unchanged: host2, host3")
-	p.serves("192.0.2.1", 8080, "1 1")
+	p.fails("VERSION=bad dnet compose up", "host1: container store-web-1 is unhealthy", "web is rolled back",
+		"changed: host1; unchanged: host2, host3")
+	p.serves("192.0.2.1", 8080, "1 1 1")
 	p.run(`echo VERSION=2 >.env; db=$(docker ps -qf name=db); dnet compose up --force-recreate --scale db=1 web; test "$db" = "$(docker ps -qf name=db)"`)
 	p.serves("192.0.2.3", 8080, "2 2 2")
 	p.runs("db web|web|web")

@@ -34,6 +34,7 @@ func (f *containerFailure) Error() string {
 // reportFailure prints a failed container's log, and returns the command's error.
 func (w *Watcher) reportFailure(ctx context.Context, c *Watched, phrase string) error {
 	w.showLog(ctx, c)
+	c.isReported = true
 
 	service := c.Container.Service(w.project.Name)
 	failure := &containerFailure{container: c, phrase: phrase, logsCommand: w.request.Command("logs", service), isOverdue: c.mayBeBusy()}
