@@ -102,7 +102,10 @@ func (e *Executor) listSuccessors(planned *plan.Plan, h *fleet.Host) map[string]
 
 	successors := map[string]survey.Expectation{}
 	for _, service := range e.Project.ServicesOn(h.Name, e.Project.All()) {
-		if expected := planned.Readiness.Expect(&h.Facts, service); expected.IsSuccessor || e.Options.Kind == plan.Restore {
+		expected := planned.Readiness.Expect(&h.Facts, service)
+
+		// The ports of a shared namespace may be those of a service that waits for this one's health.
+		if (expected.IsSuccessor || e.Options.Kind == plan.Restore) && !e.Project.HasSharers(service) {
 			successors[service] = expected
 		}
 	}
