@@ -164,6 +164,17 @@ func TestRollbackWaitsForAnotherServiceThatIsStarting(t *testing.T) {
 	}
 }
 
+func TestServicesOfOneImageGoBackTogether(t *testing.T) {
+	withSite(t, func(s *fakeSite) {
+		s.Image("host1", "job", completes)
+		s.place("services: {api: {image: app}, job: {image: job}, web: {image: app, depends_on: {job: {condition: service_completed_successfully}}}}", "host1")
+		s.releaseImages("1")
+
+		s.Image("host1", "app", exitsWithError)
+		s.fails("up", "api is rolled back", "web is rolled back", "the output of container app-web-1")
+	})
+}
+
 func TestFailedContainerShowsItsWholeLog(t *testing.T) {
 	withSite(t, func(s *fakeSite) {
 		s.place(checkedWeb, "host1")
