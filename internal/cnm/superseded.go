@@ -9,9 +9,9 @@ import (
 // text: hosts compare it in each other's records.
 const BackendSuperseded = "it runs on a superseded copy of its data"
 
-// Supersession says that a host's copy of some data is out of date, because its service has gone on elsewhere. The containers
-// that it selects get no DNS name and no service traffic, or clients would write to both copies. All hosts enforce it, since
-// the host itself may be down, or may have been restored from an old snapshot.
+// Supersession says that a service has gone on without a host, whose containers have old data or an old version. The containers
+// that it selects get no DNS name and no service traffic. All hosts enforce that, since the host itself may be down, or may have
+// been restored from an old snapshot. The host also keeps them from running, if Compose has created them.
 type Supersession struct {
 	// Owner names the project.
 	Owner string `json:"owner"`
@@ -50,6 +50,22 @@ func isSuperseded(all []Supersession, host string, labels map[string]string) boo
 	return slices.ContainsFunc(all, func(s Supersession) bool {
 		return s.Host == host && len(s.Labels) > 0 && Selected(s.Labels, withImageLabels(labels))
 	})
+}
+
+// IsSupersededHere reports whether a supersession of one of its networks selects a container of this host.
+func IsSupersededHere(v *View, sb *Sandbox) bool {
+	return slices.ContainsFunc(v.Members(sb.ID), func(ep *Endpoint) bool {
+		n := v.Network(ep.NetworkID)
+		return n != nil && len(n.Superseded) > 0 && isSuperseded(n.Superseded, v.Self().ID, LabelsOf(ep, sb))
+	})
+}
+
+// DescribeReason returns a backend's reason for a user. [BackendSuperseded] names only one of its causes.
+func DescribeReason(reason string) string {
+	if reason == BackendSuperseded {
+		return "a deployment has left it behind"
+	}
+	return reason
 }
 
 // supersede withholds the names of a container that a [Supersession] selects.

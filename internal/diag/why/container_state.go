@@ -34,7 +34,7 @@ func (an annotator) explainUnready(ctx context.Context) {
 
 	for i, b := range backends {
 		name := an.backendName(b)
-		what := describeUnready(diag.Plain(b.Reason), states[i])
+		what := describeUnready(diag.Plain(cnm.DescribeReason(b.Reason)), states[i])
 		an.trace.note(fmt.Sprintf("container %q%s", name, an.onHostSuffix(b.Host)), what)
 		an.trace.advice = cmp.Or(an.adviceForState(states[i].Cause, name, b.Host), an.trace.advice)
 	}

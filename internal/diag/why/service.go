@@ -86,7 +86,7 @@ func AtVIP(
 
 	var reasons []string
 	for _, backend := range directory.Backends(named) {
-		reason := cmp.Or(backend.Reason, "it has no address in that IP family")
+		reason := cmp.Or(cnm.DescribeReason(backend.Reason), "it has no address in that IP family")
 		reasons = append(reasons, fmt.Sprintf("%q%s: %s", backend.Names[0], onHostSuffix(backend.Host), reason))
 	}
 	if reasons == nil {

@@ -122,7 +122,7 @@ func (l nameLookup) dropIfNameIsWithheld(name string) bool {
 		}
 
 		what := fmt.Sprintf("%q does not resolve, because container %q%s is not ready: %s",
-			name, diag.Plain(backend.Names[0]), l.onHostSuffix(backend.Host), diag.Plain(backend.Reason))
+			name, diag.Plain(backend.Names[0]), l.onHostSuffix(backend.Host), diag.Plain(cnm.DescribeReason(backend.Reason)))
 		l.trace.drop(l.packet.describeSender(), what, adviceListStopped)
 		l.trace.unready = append(l.trace.unready, backend)
 		return true

@@ -115,7 +115,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 			f.network(Create, p.Is)
 		case p.Is == nil:
 			f.network(Delete, p.Was)
-		case cnm.ChangesSharedNames(p):
+		case cnm.ChangesSharedNames(p), cnm.ChangesSupersessions(p):
 			f.network(Refresh, p.Is)
 		}
 	}

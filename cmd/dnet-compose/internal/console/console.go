@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"sync"
 
 	"golang.org/x/term"
@@ -36,6 +38,7 @@ func New(call command.ComposeCall) *Console {
 		Confirm: call.Confirm,
 	}
 	c.Notef = func(format string, args ...any) {
+		format, args = splitLines(format, args)
 		c.status.eraseFor(func() { call.Notef(format, args...) })
 	}
 
@@ -45,6 +48,32 @@ func New(call command.ComposeCall) *Console {
 	}
 
 	return c
+}
+
+// splitLines rewrites the arguments of Notef, which would escape a line break in one of them. Such a line is indented instead, so
+// that a host's text still cannot pass for a message of its own.
+func splitLines(format string, args []any) (string, []any) {
+	indented := slices.Clone(args)
+	hasBreak := false
+	for i, arg := range args {
+		if err, isError := arg.(error); isError {
+			arg = err.Error()
+		}
+		if text, isText := arg.(string); isText && strings.Contains(text, "\n") {
+			indented[i] = strings.ReplaceAll(text, "\n", "\n  ")
+			hasBreak = true
+		}
+	}
+	if !hasBreak {
+		return format, args
+	}
+
+	var lines []any
+	for line := range strings.SplitSeq(fmt.Sprintf(format, indented...), "\n") {
+		lines = append(lines, line)
+	}
+
+	return strings.Repeat("%s\n", len(lines)-1) + "%s", lines
 }
 
 // measureWidth returns a terminal's number of columns.

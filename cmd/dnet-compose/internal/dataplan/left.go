@@ -50,8 +50,7 @@ func (p *Planner) findLeftData(h *survey.Facts, s types.ServiceConfig, staysInPl
 		data.isCertain = true
 
 		if len(mounts) > 0 && len(data.locations) == 0 && h.HasRealContainerOn(p.project, s.Name) && !p.createsNoContainer() {
-			p.warnOfOldCopy(h, s.Name, mounts)
-			p.warnOfLateWrites(h, s.Name, mounts)
+			p.noteOldCopy(h, s.Name, mounts)
 		}
 	case !staysInPlace:
 		data.locations = p.findUnmountedData(h, s)
@@ -89,8 +88,8 @@ func describeData(h *survey.Facts, data []project.DataLocation) string {
 	return lists.Join(names)
 }
 
-func (p *Planner) warnOfOldCopy(h *survey.Facts, service string, data []project.DataLocation) {
-	p.Warn("service %q has moved, so its old container on %s is removed; its data stays there: %s",
+func (p *Planner) noteOldCopy(h *survey.Facts, service string, data []project.DataLocation) {
+	p.Note("service %q has moved, so its old container on %s is removed; its data stays there: %s",
 		service, h.Name, describeData(h, data))
 }
 
@@ -111,7 +110,7 @@ func (p *Planner) checkDroppedCopy(left hostData, s types.ServiceConfig) {
 		p.Refuse("service %q would leave its data on %s: %s; keep it on that host, or to leave the data there, run: %s",
 			s.Name, h.Name, describeData(h, left.locations), p.UpCommand("--leave-data", s.Name))
 	case !isRecorded && old.Created < current.Created: // a command without the record has moved the service while h was unreachable
-		p.warnOfOldCopy(h, s.Name, left.locations)
+		p.noteOldCopy(h, s.Name, left.locations)
 	default:
 		p.refuseToGuess(s, []hostData{left})
 	}

@@ -44,7 +44,7 @@ func TestDataWithoutARecord(t *testing.T) {
 }
 
 func TestContainerOnTheOldHost(t *testing.T) {
-	const hasMoved = "warning:...has moved, so its old container on a is removed"
+	const hasMoved = "has moved, so its old container on a is removed"
 	const old = "a runs db data; a superseded db data; b live db data; b has data"
 	const both = "a runs db data; b runs db data"
 

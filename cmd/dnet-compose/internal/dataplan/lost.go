@@ -14,9 +14,6 @@ import (
 
 // This file compares the project's record with the hosts, so that no service starts on missing or older data.
 
-// restoreGuide says how to restore a backup.
-const restoreGuide = "docs/guides/stateful.md"
-
 // findCopy returns the record's entry for a service's data on a host, or nil.
 func (p *Planner) findCopy(h *survey.Facts, service string, d project.DataLocation) *versions.Copy {
 	return p.copies.Find(service, p.project.LocationOf(d), h.ID)
@@ -76,6 +73,14 @@ func (p *Planner) HasDataOnAbsentHost(service string) bool {
 	return slices.ContainsFunc(p.listLiveCopies(service), func(entry versions.Copy) bool {
 		return p.FindByID(entry.HostID) == nil
 	})
+}
+
+// HasLostData reports whether a service has no container, and has data that only hosts that were not surveyed have.
+func (p *Planner) HasLostData(service string) bool {
+	isLost := func(entry versions.Copy) bool { return p.FindByID(entry.HostID) == nil && !p.hasOtherReplica(entry) }
+
+	return !slices.Contains(p.LeaveData, service) && !p.HasContainerAnywhere(p.project, service) &&
+		slices.ContainsFunc(p.listLiveCopies(service), isLost)
 }
 
 func describeCopy(entry versions.Copy) string {
@@ -152,11 +157,11 @@ func (p *Planner) describeFate(entry versions.Copy) string {
 	case isMember(p.Cluster.Hosts, entry.HostID):
 		return "is left out"
 	default:
-		return "has left the cluster"
+		return "is not in the cluster"
 	}
 }
 
-// refuseWithoutData refuses to start a service without some data, and says how to go on.
+// refuseWithoutData refuses to start a service without some data.
 func (p *Planner) refuseWithoutData(service string, lost []versions.Copy) {
 	latest := slices.MaxFunc(lost, func(a, b versions.Copy) int { return a.Seen.Compare(b.Seen) })
 
@@ -165,21 +170,16 @@ func (p *Planner) refuseWithoutData(service string, lost []versions.Copy) {
 		lists.AddOnce(&names, describeCopy(entry))
 	}
 
-	alone := p.Request
-	alone.Named = []string{service} // so that no migration runs before the restore
-
-	p.Refuse("service %q would leave its data on %s, which %s: %s, last seen in use at %s\n%s"+
-		"to start it without that data, run: %s\n"+
-		"to restore a backup first, as %s describes, start only that service: %s",
-		service, latest.Host, p.describeFate(latest), lists.Join(names), versions.FormatTime(latest.Seen), p.describeOlderCopies(latest),
-		p.UpCommand("--leave-data", service), restoreGuide, alone.UpCommand("--leave-data", service))
+	p.WithoutData = append(p.WithoutData, service)
+	p.Refuse("service %q would leave its data on %s, which %s: %s, last seen in use at %s%s",
+		service, latest.Host, p.describeFate(latest), lists.Join(names), versions.FormatTime(latest.Seen), p.describeOlderCopies(latest))
 }
 
 // describeOlderCopies returns a line for each superseded copy of some lost data, which may be better than none.
 func (p *Planner) describeOlderCopies(lost versions.Copy) (lines string) {
 	for _, h := range p.Hosts {
 		if stale := p.findStaleCopy(h, lost.Service, dataLocation(lost.Location)); stale != nil && stale.State == versions.Superseded {
-			lines += fmt.Sprintf("%s still has the copy that was superseded at %s\n", h.Name, versions.FormatTime(stale.Since))
+			lines += fmt.Sprintf("\n%s still has the copy that was superseded at %s", h.Name, versions.FormatTime(stale.Since))
 		}
 	}
 

@@ -47,7 +47,7 @@ func TestCheckMoves(t *testing.T) {
 		{name: "--move-data", hosts: "a;b db", change: runsOnA, request: plan.Request{MoveData: []string{"db"}}, moves: 1},
 		{name: "it leaves after down", hosts: "a;b db", change: recorded("a", versions.Live), want: `refused: service "db" would leave its data on a:`},
 		{name: "its host is left out", hosts: "a;b db", change: recorded("c", versions.Live), want: `refused: service "db" would leave its data on c, which is left out`},
-		{name: "its host is gone", hosts: "a;b db", change: recorded("d", versions.Live), want: `refused: service "db" would leave its data on d, which has left the cluster`},
+		{name: "its host is gone", hosts: "a;b db", change: recorded("d", versions.Live), want: `refused: service "db" would leave its data on d, which is not in the cluster`},
 		{name: "an old copy", hosts: "a;b db", change: recorded("b", versions.Superseded), want: `refused: service "db" would start on volume app_data on b, which the copy on c`},
 	} {
 		s := surveytest.NewSite()

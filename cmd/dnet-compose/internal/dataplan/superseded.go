@@ -4,8 +4,6 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 )
 
@@ -45,19 +43,4 @@ func (p *Planner) ListHostsLeftBehind(service string) []string {
 	}
 
 	return lists.Filter(lists.SortUnique(ids), func(id string) bool { return id != "" && id != placed[0].ID })
-}
-
-// warnOfLateWrites warns if an old container has written to its copy of the data since that was superseded.
-func (p *Planner) warnOfLateWrites(h *survey.Facts, service string, data []project.DataLocation) {
-	for _, d := range data {
-		stale := p.findStaleCopy(h, service, d)
-		if stale == nil || stale.State != versions.Superseded {
-			continue
-		}
-
-		if info, _ := p.lookUp(h, d); info.Modified.After(stale.Since) {
-			p.Warn("service %q has written to %s on %s at %s, although the copy on %s superseded it at %s; the live copy lacks these changes",
-				service, describeCopy(*stale), h.Name, versions.FormatTime(info.Modified), stale.Successor, versions.FormatTime(stale.Since))
-		}
-	}
 }

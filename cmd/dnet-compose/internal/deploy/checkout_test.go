@@ -83,7 +83,7 @@ func TestDeployFromLaptop(t *testing.T) {
 		}
 		s.hasMode("host2", ".", 0o700)
 
-		want := []string{"/home/alice/app/conf/page", "/home/alice/app/token"}
+		want := []string{"/home/alice/app/conf/page", "/home/alice/app/token", "/state/projects@any/app/state/data"}
 		if paths := s.findOnHost(s.laptop.fakeHost, "e"); !slices.Equal(paths, want) {
 			s.t.Errorf("the laptop has the files %v", paths)
 		}

@@ -143,7 +143,7 @@ func TestEmptyUnrecordedVolumeIsNoData(t *testing.T) {
 func TestLostDataNeedsConsent(t *testing.T) {
 	for fate, lose := range map[string]func(*fakeSite){
 		"has been reinstalled": func(s *fakeSite) { s.Reinstall("host2") },
-		"has left the cluster": func(s *fakeSite) {
+		"is not in the cluster": func(s *fakeSite) {
 			s.hosts = append(s.hosts[:1], s.hosts[2])
 			s.place(databaseOfApp, "host1 db;host3")
 		},
@@ -153,7 +153,7 @@ func TestLostDataNeedsConsent(t *testing.T) {
 			lose(s)
 
 			s.fails("up --yes", "its data on host2, which "+fate, "volume app_data, last seen in use at 2000-", "stateful.md",
-				"dnet compose up --leave-data db db\n")
+				"1. dnet compose up --leave-data db\n")
 			s.did("")
 
 			s.succeeds("up --leave-data db db")

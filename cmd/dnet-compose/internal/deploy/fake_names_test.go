@@ -55,10 +55,28 @@ func (s *fakeSite) serveNames(h *fakeHost, r *http.Request, body []byte) (status
 		s.must(json.Unmarshal(body, &in))
 		names.superseded[name] = in.Superseded
 		s.note("superseded: [%s]", names.describeSuperseded())
+		s.stopSuperseded()
 		return 200, nil
 	}
 
 	return 0, nil
+}
+
+// isSuperseded reports whether the daemon of a container's host keeps it from running.
+func (s *fakeSite) isSuperseded(h *fakeHost, c *fakeContainer) bool {
+	return slices.ContainsFunc(s.names.superseded[c.project()+"_default"], func(entry httpapi.Supersession) bool {
+		return entry.Host == h.id() && entry.Labels[project.LabelComposeService] == c.service()
+	})
+}
+
+func (s *fakeSite) stopSuperseded() {
+	for _, h := range s.hosts {
+		for _, c := range h.containers {
+			if !h.off && s.isSuperseded(h, c) {
+				h.stop(c)
+			}
+		}
+	}
 }
 
 // listOverlays returns the overlays that a command has created, or the plugin for a host's Docker.

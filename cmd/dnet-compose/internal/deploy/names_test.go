@@ -150,34 +150,22 @@ func TestMoveSupersedesTheOldHost(t *testing.T) {
 }
 
 func TestLostHostReturnsWithItsDatabase(t *testing.T) {
-	const (
-		note    = `container "app-db-1" on host2 runs on a superseded copy of its data, so it gets no name`
-		written = `service "db" has written to volume app_data on host2`
-	)
+	withSite(t, func(s *fakeSite) {
+		s.deployDatabase()
+		s.Power("host2", false)
+		s.place(databaseOfApp, afterTheMove)
+		s.succeeds("up --without host2 --leave-data db")
+		s.didInOrder("superseded: [db@host2]", "host3 starts db")
 
-	for _, writes := range []bool{false, true} {
-		withSite(t, func(s *fakeSite) {
-			s.deployDatabase()
-			s.Power("host2", false)
-			s.place(databaseOfApp, afterTheMove)
-			s.succeeds("up --without host2 --leave-data db")
-			s.didInOrder("superseded: [db@host2]", "host3 starts db")
+		s.Power("host2", true)
+		s.succeeds("ps", `container "app-db-1" on host2 may not serve, because a deployment has left it behind; to remove it`)
+		s.succeeds("up")
+		s.wantSuperseded("db@host2")
 
-			s.Power("host2", true)
-			if writes {
-				s.SetVolume("host2", "app_data", "late")
-			}
-			s.succeeds("ps", note)
-			if output := s.succeeds("up"); strings.Contains(output, written) != writes {
-				t.Errorf("the old container has written: %t, and up prints:\n%s", writes, output)
-			}
-			s.wantSuperseded("db@host2")
-
-			s.place(databaseOfApp, beforeTheMove)
-			s.succeeds("up --leave-data db")
-			s.wantSuperseded("db@host3")
-		})
-	}
+		s.place(databaseOfApp, beforeTheMove)
+		s.succeeds("up --leave-data db")
+		s.wantSuperseded("db@host3")
+	})
 }
 
 func TestReplicasAreNeverSuperseded(t *testing.T) {

@@ -104,7 +104,7 @@ func TestCommandsWithoutFilesUseTheLatestOutline(t *testing.T) {
 		s.via("host2", func() {
 			s.succeeds("stop")
 			s.runsVersions("")
-			s.succeeds("start")
+			s.succeeds("start", `container "app-web-1" on host2 may not serve`)
 			s.succeeds("down")
 			s.succeeds("down") // the outline outlasts it
 		})

@@ -9,7 +9,7 @@ import (
 )
 
 const forgottenFlags = "the last deployment had --file prod.yaml and --env-file prod.env, but this command has --file compose.yaml and no --env-file; " +
-	"to give every command the deployed files, add to compose.hosts:\nproject: file prod.yaml\nproject: env-file prod.env"
+	"to give every command the deployed files, add to compose.hosts:\n  project: file prod.yaml\n  project: env-file prod.env"
 
 // withFlags runs a test on a shop that was deployed with flags, which the following commands lack. They have another password.
 func withFlags(t *testing.T, test func(*fakeSite)) {
@@ -32,7 +32,7 @@ func TestForgottenFlags(t *testing.T) {
 		s.keepsContainers("a forgotten flag", func() {
 			s.fails("up", forgottenFlags, "add --yes")
 			for _, line := range []string{"run db", "start", "restart", "create --yes", "scale --yes web=2"} {
-				s.fails(line, forgottenFlags)
+				s.fails(line, strings.ReplaceAll(forgottenFlags, "\n  ", "\n"))
 			}
 		})
 		if output := s.succeeds("ps", "note: "+forgottenFlags); strings.Contains(output, " up") {

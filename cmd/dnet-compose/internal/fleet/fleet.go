@@ -78,6 +78,8 @@ type Config struct {
 	ReadTracking func(ctx context.Context, directory string, roots []string) mounted.Tracking
 	// MachineID identifies this machine. If that deploys in place, the fleet replaces it with the daemon's ID.
 	MachineID func() string
+	// Memory is where this machine remembers the data of the projects that it has deployed.
+	Memory *mounted.Store
 	// WorkingDir is the project's directory as Compose sees it here. IsInDirectory is true if that is also where the path of the
 	// project's directory on the hosts leads on this machine.
 	WorkingDir    string

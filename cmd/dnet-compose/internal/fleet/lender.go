@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
@@ -52,7 +53,15 @@ func (f *Fleet) borrowDaemon(ctx context.Context, isNeeded bool) error {
 		return nil
 	}
 
-	lender, err := f.chooseLender(f.readMemberLists(ctx))
+	lists, err := f.readMemberLists(ctx, OptionalTimeout)
+	if len(lists) == 0 && err != nil && isNeeded { // a daemon that is just losing quorum takes longer
+		lists, err = f.readMemberLists(ctx, lostQuorumTime)
+	}
+
+	var lender *Host
+	if len(lists) > 0 || err == nil {
+		lender, err = f.chooseLender(lists)
+	}
 	if err != nil {
 		if isNeeded {
 			return errors.Join(f.UnreachableError(), err)
@@ -77,21 +86,28 @@ func (f *Fleet) borrowDaemon(ctx context.Context, isNeeded bool) error {
 	return nil
 }
 
-// readMemberLists asks the daemon of each host for the cluster's hosts. It leaves out the daemons that have no answer.
-func (f *Fleet) readMemberLists(ctx context.Context) []memberList {
-	ctx, cancel := context.WithTimeout(ctx, OptionalTimeout)
+// lostQuorumTime bounds the wait for a daemon that does not know yet that its etcd members are gone.
+const lostQuorumTime = 30 * time.Second
+
+// readMemberLists asks the daemon of each host for the cluster's hosts. It leaves out the daemons that are in no cluster, and
+// those that have no answer, whose errors it returns.
+func (f *Fleet) readMemberLists(ctx context.Context, timeout time.Duration) ([]memberList, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
 	lists := make([]memberList, len(f.Hosts))
-	ForEachHost(f.Hosts, func(i int, h *Host) (err error) {
+	errs := ForEachHost(f.Hosts, func(i int, h *Host) (err error) {
 		lists[i].host = h
 		if h.ID != "" {
 			lists[i].members, err = h.Link.Daemon.Hosts(ctx)
 		}
-		return err
+		if errors.Is(err, cnm.Unsupported) { // it has no cluster store
+			return nil
+		}
+		return cnm.Wrap(h.Name+": list the cluster's hosts", err)
 	})
 
-	return slices.DeleteFunc(lists, func(l memberList) bool { return l.find(l.host) == nil })
+	return slices.DeleteFunc(lists, func(l memberList) bool { return l.find(l.host) == nil }), errors.Join(errs...)
 }
 
 // chooseLender returns the first administrator host, preferably one with quorum. That host's daemon says which hosts
@@ -125,18 +141,22 @@ func (f *Fleet) chooseLender(lists []memberList) (*Host, error) {
 	return nil, f.explainNoLender(len(lists) > 0)
 }
 
+// NoClusterError says that no host that answers is an administrator of a cluster.
+type NoClusterError struct{ error }
+
 // explainNoLender returns the error for a fleet without an administrator host. hasWorkers is true if some host is in a
 // cluster.
 func (f *Fleet) explainNoLender(hasWorkers bool) error {
-	if hasWorkers || len(f.Hosts) == 0 {
-		return cnm.E("", cnm.Unavailable, fmt.Errorf("no administrator host of the cluster answers; "+
-			"%s must list one, even if it has no services", f.hostsFile))
+	// A host that does not answer may be in a cluster, so there is none to create.
+	if hasWorkers || len(f.Hosts) < len(f.Listed) {
+		return cnm.E("", cnm.Unavailable, NoClusterError{fmt.Errorf("no administrator host of the cluster answers; "+
+			"%s must list one, even if it has no services", f.hostsFile)})
 	}
 
 	others := lists.Map(f.Listed[1:], project.Host.SSHDestination)
 	add := survey.Cluster{Address: f.Listed[0].DaemonAddress()}.Command("cluster add", others...)
 
-	return cnm.E("", cnm.Forbidden, fmt.Errorf("no host in %s is in a cluster; to create one, run: %s", f.hostsFile, add))
+	return cnm.E("", cnm.Forbidden, NoClusterError{fmt.Errorf("no host in %s is in a cluster; to create one, run: %s", f.hostsFile, add)})
 }
 
 // DnetCommand returns a command line of dnet, such as "cluster ls", for the fleet's daemon.

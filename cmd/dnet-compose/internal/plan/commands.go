@@ -11,6 +11,9 @@ import (
 
 // This file builds the commands that messages print.
 
+// RestoreGuide says how to restore a backup.
+const RestoreGuide = "docs/guides/stateful.md"
+
 // Command returns a command line of dnet compose for the same project.
 func (r Request) Command(arguments ...string) string {
 	program := []string{"dnet", "compose"}
@@ -69,6 +72,27 @@ func (r Request) UpCommandWith(flag string) string {
 	arguments := r.listUpArguments("")
 
 	return r.Command(slices.Insert(arguments, 1, flag)...)
+}
+
+// ListRestoreSteps returns the steps that start some services without their lost data, restore it, and deploy the rest. The
+// other services start last, so that no migration runs before the restore.
+func (r Request) ListRestoreSteps(withoutData []string) []string {
+	alone := r
+	alone.IsOneOff = false
+	alone.Named = withoutData
+	alone.MoveData = lists.Intersect(r.MoveData, withoutData)
+
+	isAll := len(lists.Intersect(r.Services, withoutData)) == len(r.Services)
+	if isAll {
+		alone.Named = r.Named
+	}
+
+	steps := []string{alone.UpCommand("--leave-data", withoutData...), "restore your backup, as " + RestoreGuide + " describes"}
+	if isAll {
+		return steps
+	}
+
+	return append(steps, r.UpCommand("--leave-data"))
 }
 
 // withSources returns the values of --move-data for some services.

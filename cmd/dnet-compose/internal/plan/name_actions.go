@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/override"
 	"github.com/docker/libnetwork/httpapi"
@@ -18,13 +19,14 @@ type (
 		Network                string
 		Claim, Assign, Release []string
 	}
-	// SetSuperseded replaces the project's list of the containers that get no names on a network.
+	// SetSuperseded replaces the project's list of the containers that must not run on a network.
 	SetSuperseded struct {
 		Network    string
 		Superseded []httpapi.Supersession
-		// Changes describes the effect. Lifts is true if a service gets its name back.
+		// Changes describes the effect.
 		Changes []string
-		Lifts   bool
+		// IfOutdated has further entries, which count only if the record says that their host has missed a version.
+		IfOutdated []Outdated
 	}
 	// Reconnect restarts containers that have lost their endpoints.
 	Reconnect struct {
@@ -32,6 +34,14 @@ type (
 		Containers []HostContainer
 	}
 )
+
+// Outdated is an entry for a replica on a host that is left out.
+type Outdated struct {
+	Entry  httpapi.Supersession
+	Change string
+	// IsExpected is true if the plan expects the service to get another version.
+	IsExpected bool
+}
 
 // Describe implements Action.
 func (a ReserveServices) Describe() (host string, phrases []string) {
@@ -67,7 +77,16 @@ func (a UpdateNames) Describe() (host string, phrases []string) {
 }
 
 // Describe implements Action.
-func (a SetSuperseded) Describe() (string, []string) { return "", a.Changes }
+func (a SetSuperseded) Describe() (host string, phrases []string) {
+	phrases = slices.Clone(a.Changes)
+	for _, outdated := range a.IfOutdated {
+		if outdated.IsExpected {
+			phrases = append(phrases, outdated.Change)
+		}
+	}
+
+	return "", phrases
+}
 
 // Describe implements Action.
 func (a Reconnect) Describe() (host string, phrases []string) {

@@ -29,8 +29,6 @@ type absentHost struct {
 	name string
 	// listed is true if compose.hosts lists the host. excused is true if --without names it.
 	listed, excused bool
-	// alive is true if it still answers the cluster's probes.
-	alive bool
 	// reinstalled is true if a new installation has taken its place. checkHosts then says how to add that.
 	reinstalled bool
 	// services and containers are the parts of the project that run on the host, according to the cluster's records.
@@ -108,9 +106,6 @@ func (p *planner) findAbsentHosts() []*absentHost {
 			absent := &absentHost{name: member.Name, excused: excused, reinstalled: p.isReinstalled(member)}
 			byMemberID[member.ID] = []*absentHost{absent}
 			all = append(all, absent)
-		}
-		if len(byMemberID[member.ID]) == 1 { // with several candidates, it is unknown whose status this is
-			byMemberID[member.ID][0].alive = member.Status == httpapi.HostUp
 		}
 	}
 
@@ -224,46 +219,32 @@ func (p *planner) checkAbsentHost(absent *absentHost) {
 
 	switch {
 	case absent.excused:
-		p.warnOfAbsent(absent, services)
+		p.noteExcusedHost(absent, services)
 	case isNamedLikeService && len(p.project.ServicesOn(absent.name, p.project.All())) == 0: // probably a service on a line of its own
 		p.RefuseAs(cnm.Unavailable, "%w\n%s is also a service's name; "+
 			"in %s, a service follows its host on the same line",
 			p.Unreachable[absent.name], absent.name, p.project.FileName())
 	case len(services) > 0 || slices.ContainsFunc(absent.services, p.actsOnService):
-		p.RefuseAs(cnm.Unavailable, "%w\nto deploy to the other hosts, run: %s",
-			p.Unreachable[absent.name], p.commandWithout(absent.name))
+		p.RefuseAs(cnm.Unavailable, "%w", p.Unreachable[absent.name])
+		p.obstacles.silentHosts = append(p.obstacles.silentHosts, absent.name)
 	default:
-		p.Warn("%s does not answer, and is left out because it has none of these services", absent.name)
+		p.Note("%s does not answer, and is left out because it has none of these services", absent.name)
 	}
 }
 
-// warnOfAbsent explains the consequences of leaving a host out with --without. services are the command's services that
-// are placed on that host.
-func (p *planner) warnOfAbsent(absent *absentHost, services []string) {
+// noteExcusedHost says what a host misses because of --without. services are the command's services that are placed there.
+func (p *planner) noteExcusedHost(absent *absentHost, services []string) {
 	catchUp := p.Command("up")
 	if p.Kind == plan.Restore {
 		catchUp = p.Command(append([]string{"rollback"}, p.project.Rollback.Services...)...)
 	}
 
 	if len(services) > 0 {
-		p.Warn("%s is left out, and keeps its version of %s; when it is back, run: %s",
-			absent.name, lists.Join(services), catchUp)
+		p.Note("%s is left out, with its containers of %s; when it is back, run: %s", absent.name, lists.Join(services), catchUp)
 	}
 	for _, name := range services {
 		if len(p.reachableHostsOf(name)) == 0 {
-			p.Warn("service %q has no other host, and is not deployed", name)
-		}
-	}
-
-	for _, name := range absent.services {
-		if p.actsOnService(name) && !p.project.IsPlacedOn(absent.name, name) {
-			p.Warn("if %s returns, its old copy of %q runs again until the next up; "+
-				"keep a line for that host in %s until then",
-				absent.name, name, p.project.FileName())
-			if absent.alive {
-				p.Warn("%s still answers the cluster's probes, so its copy of %q is probably running now; "+
-					"stop it there", absent.name, name)
-			}
+			p.Note("service %q has no other host, and is not deployed", name)
 		}
 	}
 }
@@ -282,17 +263,18 @@ func (p *planner) checkMoveFromAbsent(absent *absentHost, s types.ServiceConfig)
 		return
 	}
 
-	// The advised command must leave the absent host out too.
-	retry := *p
-	if !absent.excused {
-		retry.Without = append(slices.Clone(p.Without), absent.name)
+	addObstacle := func() {
+		lists.AddOnce(&p.obstacles.withoutData, s.Name)
+		if !absent.excused {
+			lists.AddOnce(&p.obstacles.silentHosts, absent.name)
+		}
 	}
-	advice := "to start it without that data, run: " + retry.UpCommand("--leave-data", s.Name)
 
 	isKnownToRunThere := slices.Contains(absent.services, s.Name)
 	if isKnownToRunThere {
 		if writesData && !mayLeaveData {
-			p.Refuse("service %q would leave its data on %s, which is left out; %s", s.Name, absent.name, advice)
+			p.Refuse("service %q would leave its data on %s, which is left out", s.Name, absent.name)
+			addObstacle()
 		}
 		return
 	}
@@ -311,11 +293,8 @@ func (p *planner) checkMoveFromAbsent(absent *absentHost, s types.ServiceConfig)
 	isDataAtHand := p.data.HasLiveCopy(s.Name)
 	mayHaveRunBefore := (absent.excused || isProjectDeployed) && !isDataAtHand
 	if writesData && !mayLeaveData && mayHaveRunBefore {
-		p.Refuse("service %q has no container yet, and may have its data on %s, which cannot be asked; %s",
-			s.Name, absent.name, advice)
-	} else if absent.excused || writesData {
-		p.Warn("if %s has an old copy of %q, that runs again when the host returns, until the next up",
-			absent.name, s.Name)
+		p.Refuse("service %q has no container yet, and may have its data on %s, which cannot be asked", s.Name, absent.name)
+		addObstacle()
 	}
 }
 
@@ -342,9 +321,52 @@ func (p *planner) leavesOutHost() bool {
 
 // commandWithout returns the refused deployment or rollback, with one more host left out.
 func (p *planner) commandWithout(host string) string {
-	if p.Kind != plan.Restore {
-		return p.UpCommand("--without", host)
+	retry := *p
+	retry.Without = append(slices.Clone(p.Without), host)
+
+	return retry.repeatCommand()
+}
+
+// listLinesOf returns the lines of compose.hosts that may stand for a member that was not surveyed.
+func (p *planner) listLinesOf(member httpapi.Host) []project.Host {
+	isLineOf := func(line project.Host, m httpapi.Host) bool {
+		isRecorded := p.Record != nil && p.Record.Outline != nil && p.Record.Outline.Members[line.Name].ID == m.ID
+		return isRecorded || survey.IsNamedIn(m, []string{line.Name, line.NameOrAddress()})
 	}
 
-	return p.RollbackCommand(append([]string{"--without", host}, p.project.Rollback.Services...)...)
+	silent := lists.Filter(p.project.Hosts, func(line project.Host) bool { return p.FindHost(line.Name) == nil })
+	if own := lists.Filter(silent, func(line project.Host) bool { return isLineOf(line, member) }); len(own) > 0 {
+		return own
+	}
+
+	// A line that matches no member may be an SSH alias of any.
+	return lists.Filter(silent, func(line project.Host) bool {
+		return !slices.ContainsFunc(p.Cluster.Hosts, func(m httpapi.Host) bool { return isLineOf(line, m) })
+	})
+}
+
+// isPlacedOnAbsent reports whether compose.hosts may place a service on a member that was not surveyed.
+func (p *planner) isPlacedOnAbsent(member httpapi.Host, service string) bool {
+	return slices.ContainsFunc(p.listLinesOf(member), func(line project.Host) bool { return p.project.IsPlacedOn(line.Name, service) })
+}
+
+// isExcused reports whether --without names a member that was not surveyed, or its line.
+func (p *planner) isExcused(member httpapi.Host) bool {
+	return survey.IsNamedIn(member, p.Without) || slices.ContainsFunc(p.listLinesOf(member), func(line project.Host) bool { return line.IsExcused(p.Without) })
+}
+
+// listServicesOnAbsent returns the services that have containers on a member that was not surveyed, by the project's record and
+// by the cluster's endpoints.
+func (p *planner) listServicesOnAbsent(member httpapi.Host) (services []string) {
+	if p.Record != nil {
+		services = lists.SortedKeys(p.Record.Hosts[member.ID])
+	}
+
+	for _, endpoint := range p.Cluster.Endpoints {
+		if service := p.serviceOfEndpoint(endpoint); service != "" && endpoint.HostID == member.ID {
+			lists.AddOnce(&services, service)
+		}
+	}
+
+	return services
 }

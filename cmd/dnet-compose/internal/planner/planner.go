@@ -33,6 +33,7 @@ type planner struct {
 	data     *dataplan.Planner
 	networks *netplan.Planner
 
+	obstacles obstacles
 	// portHolders has for each service the services that must give up a port first.
 	portHolders map[string][]string
 	// skipsComposeDryRun has the hosts whose steps need an image or data that an earlier action brings.
@@ -66,6 +67,8 @@ func newPlanner(p *project.Project, s survey.Survey, r plan.Request) *planner {
 // Up plans a deployment. Everything that can fail without harm comes before the first action that stops a container.
 func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 	planner := newPlanner(p, s, r)
+	defer planner.adviseRecovery()
+
 	planner.checkAbsentHosts()
 	planner.Include(planner.files.CheckOwners())
 	if planner.Err() != nil { // the other checks would lack the facts of a host, or advise on another project's files
@@ -103,6 +106,7 @@ func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 	planner.Add(plan.BeginDeployment{})
 	planner.planReconnects()
 	planner.planRollout(steps)
+	planner.checkQuorum()
 	planner.checkImageRights()
 	planner.Add(afterRollout...)
 	planner.planRestartsAfterRollback()
@@ -111,11 +115,13 @@ func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 
 	if r.Kind == plan.Restore { // the earlier versions may need the old policies, and a later up the newer images
 		planner.Add(plan.ConfirmDeployment{})
+		planner.planFinalSupersessions()
 		return &planner.Plan
 	}
 
 	planner.Add(planner.images.PlanImageCheck(r.Services))
 	planner.Add(plan.ConfirmDeployment{})
+	planner.planFinalSupersessions()
 	planner.Include(planner.networks.PlanFinalPolicies(planner.leavesOutHost()))
 	planner.Add(planner.images.PlanRetirement(r.Services)...)
 
@@ -140,6 +146,7 @@ func Run(p *project.Project, s survey.Survey, r plan.Request, host, service stri
 	dependencies := lists.Filter(r.Services, func(name string) bool { return name != service })
 
 	planner.checkStart()
+	planner.adviseRecovery()
 	planner.checkDockerPortSettings(dependencies)
 	planner.Include(planner.files.CheckRunMounts(planner.FindHost(host), service))
 	planner.Questions = nil // only up asks for consent
@@ -160,7 +167,7 @@ func Run(p *project.Project, s survey.Survey, r plan.Request, host, service stri
 	planner.Add(planner.files.PlanClaims()...)
 	planner.Add(plan.BeginDeployment{})
 
-	for _, step := range planner.orderSteps(dependencies) {
+	for _, step := range planner.withoutSuperseded(planner.orderSteps(dependencies)) {
 		planner.planDependencies(step, "up")
 		planner.planStep(step, "up")
 	}
@@ -190,7 +197,7 @@ func Restart(p *project.Project, s survey.Survey, r plan.Request, verb string) *
 		return &planner.Plan
 	}
 
-	steps = planner.narrowToExisting(steps)
+	steps = planner.withoutSuperseded(planner.narrowToExisting(steps))
 	if len(steps) == 0 && verb == "start" {
 		planner.RefuseAs(cnm.NotFound, "these services have no containers on their hosts; create them: %s",
 			r.Command("up"))
@@ -202,7 +209,8 @@ func Restart(p *project.Project, s survey.Survey, r plan.Request, verb string) *
 		}
 	}
 
-	planner.Include(planner.data.CheckData())
+	planner.checkData()
+	planner.adviseRecovery()
 	planner.files.FreezeRolledBackFiles()
 	planner.planFiles(r.Services)
 	planner.Add(plan.BeginDeployment{})

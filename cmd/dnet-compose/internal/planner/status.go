@@ -30,9 +30,10 @@ func Status(p *project.Project, s survey.Survey, r plan.Request) []string {
 	for _, name := range r.Services {
 		planner.noteRollback(name)
 		for _, h := range planner.ListedHosts() {
-			planner.noteService(nextUp, h, name)
+			if !planner.noteSuperseded(h, name) {
+				planner.noteService(nextUp, h, name)
+			}
 			planner.noteOldNamespace(h, name)
-			planner.noteSuperseded(h, name)
 			planner.noteDetached(h, name)
 			planner.noteMissingNetworks(h, name)
 			planner.noteTakenPorts(h, name)

@@ -15,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/console"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/projecttest"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
@@ -85,7 +86,7 @@ func newSite(t *testing.T) *site {
 	check(t, err)
 
 	// The fleet connects only to the daemon of this machine.
-	s.fleet = fleet.New(s.project, fleet.Config{Console: &console.Console{Notef: s.note}, Local: local, Files: local, Daemon: daemon, IsInDirectory: true})
+	s.fleet = fleet.New(s.project, fleet.Config{Console: &console.Console{Notef: s.note}, Local: local, Files: local, Memory: &mounted.Store{State: t.TempDir()}, Daemon: daemon, IsInDirectory: true})
 	check(t, s.fleet.Connect(t.Context(), "", []string{"a", "b", "w"}, true))
 
 	for _, name := range []string{"a", "b", "w"} {

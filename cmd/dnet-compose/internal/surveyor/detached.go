@@ -24,9 +24,9 @@ func ReadNames(ctx context.Context, f *fleet.Fleet, p *project.Project) (network
 	defer cancel()
 
 	_ = fanout.Run(
-		func() (err error) {
-			networks, err = f.Daemon.Networks(ctx, client.NetworkFilter{})
-			return err
+		func() error {
+			networks = ReadNetworks(ctx, f)
+			return nil
 		},
 		func() error {
 			endpoints, err := f.Daemon.Services(ctx, client.EndpointFilter{}) // the legacy name for endpoints
@@ -36,6 +36,19 @@ func ReadNames(ctx context.Context, f *fleet.Fleet, p *project.Project) (network
 			return err
 		},
 	)
+
+	return networks
+}
+
+// ReadNetworks returns the cluster's networks, or nil if the command's daemon does not answer.
+func ReadNetworks(ctx context.Context, f *fleet.Fleet) []httpapi.Network {
+	if f.DaemonID == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, fleet.OptionalTimeout)
+	defer cancel()
+
+	networks, _ := f.Daemon.Networks(ctx, client.NetworkFilter{})
 
 	return networks
 }

@@ -186,6 +186,11 @@ func (r *Record) settleService(service string, outcome Outcome) (isChanged bool)
 		return false
 	}
 
+	next.Replicas = found.replicas
+	if next.Equal(recorded.Previous) { // a host that was left out may still run the version that returns
+		next.keepAbsentReplicas(recorded.Previous, outcome)
+	}
+
 	if recorded.Current != nil && slices.Contains(r.Pending.Healthy, service) {
 		recorded.Current.HasWorked = true
 		if isChanged {
@@ -197,7 +202,6 @@ func (r *Record) settleService(service string, outcome Outcome) (isChanged bool)
 		recorded.noteTried(service, outcome)
 	}
 
-	next.Replicas = found.replicas
 	if isSame {
 		next.inherit(recorded.Current, outcome)
 	} else if !isChanged && found.earlier != nil {
@@ -245,7 +249,11 @@ func (v *Version) inherit(same *Version, outcome Outcome) {
 	v.Commit = same.Commit
 	v.IsJob = v.IsJob || same.IsJob
 	v.HasWorked = same.HasWorked
+	v.keepAbsentReplicas(same, outcome)
+}
 
+// keepAbsentReplicas adds the replicas that an equal version has on the hosts that have not answered.
+func (v *Version) keepAbsentReplicas(same *Version, outcome Outcome) {
 	for id, fingerprints := range same.Replicas {
 		if _, hasAnswered := outcome.Containers[id]; !hasAnswered {
 			v.Replicas[id] = fingerprints
