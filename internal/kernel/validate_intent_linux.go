@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strings"
 
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -28,6 +29,9 @@ func validateIntent(verb netstate.Verb, i netstate.Intent) error {
 	case netstate.Sender:
 		return validateSender(i)
 	case netstate.LocalGateway:
+		if !strings.HasPrefix(i.Link, netstate.TunnelPrefix) { // its rules skip all other links
+			return fmt.Errorf("the name of the tunnel %q does not begin with %q", i.Link, netstate.TunnelPrefix)
+		}
 		return errors.Join(validateName(i.Link), validateAddress(i.Source))
 	case netstate.Tunneled:
 		return nil

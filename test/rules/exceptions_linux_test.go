@@ -26,7 +26,7 @@ func sourceAddress() scenario {
 			iptables: []string{
 				"`LN-example.KEEP` and `LN-example.IN` have nothing about the link it leaves by, eth0. `LN-example.OUTBOUND` accepts what comes by br-web.",
 				"`LN-example.POST`: eth0 is not the container's own bridge, so it does not go to `LN-example.HOME`. In `LN-example.SRC` the source becomes 192.0.2.9.",
-				"The answers get their destination back before they are routed, and `LN-example.IN-PUB` accepts them.",
+				"The answers get their destination back before they are routed, and `LN-example.USER` accepts them.",
 			},
 		}},
 	}
@@ -86,7 +86,7 @@ func acceptMark() scenario {
 				"`LN-example.PRE`: 172.18.0.2 is not an address of the host, so nothing is translated.",
 				"`LN-example.IN` sends what leaves by br-web to `LN-example.IN-PUB`.",
 				"`LN-example.IN-PUB`: 0x12, masked with 0xf0, is 0x10. It is accepted.",
-				"What the container answers is not to br-web, and `LN-example.OUTBOUND` accepts it. What follows of the connection needs the mark no more: for `LN-example.IN-PUB` it belongs to what was let through before.",
+				"What follows of the connection needs the mark no more: `LN-example.USER` accepts it as established.",
 			},
 		}},
 	}
@@ -158,7 +158,7 @@ func twoNetworks() scenario {
 				"`LN-example.PRE`: 192.0.2.1 is an address of the host, so it goes to `LN-example.PUB`, and in `LN-example.PUB-ANY` the destination becomes 172.19.0.2, port 5432.",
 				"`LN-example.IN` sends what leaves by br-db to `LN-example.IN-PUB`, and there it is accepted: it was translated.",
 				"`LN-example.POST`: the source is in the subnet of web, but the way out is br-db, so it does not go to `LN-example.HOME`. In `LN-example.SRC` the source becomes the address of br-db, 172.19.0.1.",
-				"The answer gets its destination back, and `LN-example.IN` finds that it leaves by br-web. For `LN-example.IN-PUB` it is an answer.",
+				"The answer gets its destination back, and `LN-example.USER` accepts it.",
 			},
 		}},
 	}

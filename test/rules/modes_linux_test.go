@@ -76,7 +76,7 @@ func locked() []way {
 			"With IPv6 it is the same, by `confine6`.",
 		},
 		iptables: []string{
-			"The container has no default route. If it sends the packet to the host all the same, this gets to `FORWARD`, and by `LN-example.FWD` to `LN-example.KEEP`.",
+			"The container has no default route. If it sends the packet to the host all the same, this gets to `FORWARD`, and by `LN-example.OWN` and `LN-example.USER` to `LN-example.KEEP`.",
 			"`LN-example.KEEP` sends what comes from br-web to `LN-example.CONFINED`.",
 			"`LN-example.CONFINED` returns only what stays on the bridge, and drops it.",
 		},
@@ -88,8 +88,8 @@ func locked() []way {
 			"It is dropped. Answers are too: there is nothing that they could answer.",
 		},
 		iptables: []string{
-			"`LN-example.IN` sends what leaves by br-web to `LN-example.IN-NONE`.",
-			"`LN-example.IN-NONE` asks `LN-example.ALLOW`, which accepts only what stays on the bridge.",
+			"`LN-example.KEEP` sends what leaves by br-web to `LN-example.CONFINED`.",
+			"`LN-example.CONFINED` returns only what stays on the bridge.",
 			"It is dropped. Answers are too: there is nothing that they could answer.",
 		},
 	}, {
@@ -142,7 +142,7 @@ func interContainerOff() scenario {
 			},
 			iptables: []string{
 				"`LN-example.PRE`: 192.0.2.1 is an address of the host, so it goes to `LN-example.PUB`, and in `LN-example.PUB-ANY` the destination becomes 172.18.0.2, port 80.",
-				"The host would send it back by the bridge that it came from. `LN-example.FWD` goes to `LN-example.KEEP` first.",
+				"The host would send it back by the bridge that it came from. `LN-example.USER` goes to `LN-example.KEEP` first.",
 				"`LN-example.KEEP` drops what comes by br-web and leaves by br-web, before `LN-example.IN` asks whether it was translated.",
 			},
 		}, {

@@ -154,8 +154,8 @@ same for both kinds of iptables, the one over nf_tables and the legacy one.
   counters.
 - ` + version + ` stands for a digest of the rules that never change. By it, those of another
   version of this library are found out, and replaced.
-- If the host has a chain DOCKER-USER, the chain FORWARD goes there first, by way of
-  our chains OWN and USER. Here it has none.
+- Our chain OWN admits only the packets of our links to the other forward chains. If the
+  host has a chain DOCKER-USER, our chain USER goes there first. Here it has none.
 - Addresses are translated for the first packet of a connection. The kernel does the same
   to all that follow, and the reverse to the answers, without asking these rules.
 - The order in which a packet comes by: raw, then the destination (prerouting, or output

@@ -21,9 +21,9 @@ func natPort() scenario {
 			iptables: []string{
 				"`LN-example.RAW` drops what comes from a bridge and is for 127.0.0.0/8. This is not.",
 				"`LN-example.PRE`: 203.0.113.5 is not an address of the host, so nothing is translated.",
-				"`FORWARD` leads to `LN-example.FWD`. Neither `LN-example.KEEP` nor `LN-example.IN` has a rule about the link it leaves by, eth0. `LN-example.OUTBOUND` accepts what comes by br-web.",
+				"`FORWARD` leads to `LN-example.OWN`, which admits what comes by br-web, and so by `LN-example.USER` to `LN-example.FWD`. Neither `LN-example.KEEP` nor `LN-example.IN` has a rule about the link it leaves by, eth0. `LN-example.OUTBOUND` accepts what comes by br-web.",
 				"`LN-example.POST`: eth0 is not the container's own bridge, so it does not go to `LN-example.HOME`. `LN-example.SRC` has the subnet, and the source becomes the address of eth0, 192.0.2.1.",
-				"The answers get their destination back before they are routed. `LN-example.IN` sends them to `LN-example.IN-PUB`, which accepts them as answers.",
+				"The answers get their destination back before they are routed. `LN-example.USER` accepts them as answers.",
 			},
 		}, {
 			packet: "A packet from the neighbour 172.18.0.3 to 192.0.2.1, port 8080",
@@ -57,10 +57,10 @@ func fromOutside() way {
 		iptables: []string{
 			"`PREROUTING` of the table nat leads to `LN-example.PRE`: 192.0.2.1 is an address of the host, so it goes to `LN-example.PUB`.",
 			"`LN-example.PUB` looks into `LN-example.PUB-ONE`, which is empty, and then into `LN-example.PUB-ANY`: the destination becomes 172.18.0.2, port 80.",
-			"The host routes it to br-web. `FORWARD` leads to `LN-example.FWD`, where `LN-example.KEEP` has nothing about it, and `LN-example.IN` sends what leaves by br-web to `LN-example.IN-PUB`.",
+			"The host routes it to br-web. `FORWARD` leads by `LN-example.OWN` and `LN-example.USER` to `LN-example.FWD`, where `LN-example.KEEP` has nothing about it, and `LN-example.IN` sends what leaves by br-web to `LN-example.IN-PUB`.",
 			"`LN-example.IN-PUB` accepts it: the destination of its connection was translated.",
 			"`POSTROUTING` leads to `LN-example.POST` and on to `LN-example.SRC`, which have nothing about its source: the container sees the client's own address.",
-			"The answer goes through `LN-example.FWD`, where nothing is said about packets to eth0, and `LN-example.OUTBOUND` accepts it. The kernel puts 192.0.2.1, port 8080, back as its source.",
+			"The answer goes through `LN-example.OWN`, and `LN-example.USER` accepts it, as its connection is established. The kernel puts 192.0.2.1, port 8080, back as its source.",
 		},
 	}
 }

@@ -225,10 +225,6 @@ func TestOtherOptionsMakeAnotherLayout(t *testing.T) {
 		before := s.saved()
 		s.apply(changes(netstate.Add, "network/1", all(t)...))
 		s.filter = s.open(iptables.Options{Instance: instance, LoopbackProxied: true, AcceptMark: 1, AcceptMask: 1})
-		if got := s.observed(); len(got) != 0 {
-			t.Fatalf("the old rules pass for the new ones: %q", got)
-		}
-		s.apply(changes(netstate.Add, "network/1", all(t)...))
 		if diff := cmp.Diff(owned("network/1", all(t)), s.observed()); diff != "" {
 			t.Errorf("observed (-want +got):\n%s", diff)
 		}

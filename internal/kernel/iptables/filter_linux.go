@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"regexp"
 	"slices"
@@ -332,12 +333,24 @@ func (f *Filter) restore(ctx context.Context, p programs, text string) error {
 	return err
 }
 
-// load reads our rules of one family from the kernel.
+// load reads our rules of one family from the kernel. If they have another layout, it converts them first.
 func (f *Filter) load(ctx context.Context, p programs) (*state, error) {
 	text, err := f.run(ctx, "", p.save)
 	if err != nil {
 		return nil, err
 	}
+
+	if script := f.options.convert(p.family, text); script != "" {
+		if err := f.restore(ctx, p, script); errors.Is(err, errBusy) {
+			return nil, err
+		} else if err != nil {
+			slog.Warn("cannot convert the iptables rules of another release; replacing them one network at a time", "error", err)
+		}
+		if text, err = f.run(ctx, "", p.save); err != nil {
+			return nil, err
+		}
+	}
+
 	s := f.options.read(p.family, text)
 	f.leadDue = f.leadDue || f.options.lead(p.family, text) != ""
 	if s.whole {
@@ -362,8 +375,8 @@ func (f *Filter) loadAll(ctx context.Context) ([]*state, error) {
 }
 
 // Observe returns the installed firewall rules, grouped by the network or endpoint that they belong to. It leaves out
-// an IP family whose chains or static rules are damaged or from another version. The caller then sees that family's
-// rules as missing, and adds them again.
+// an IP family whose chains or static rules are damaged. The caller then sees that family's rules as missing, and adds
+// them again.
 func (f *Filter) Observe(ctx context.Context) ([]netstate.Part, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -412,10 +425,10 @@ func (f *Filter) Delete(ctx context.Context) error {
 		}
 		var errs []error
 		for _, p := range f.families {
-			st, err := f.load(ctx, p)
+			text, err := f.run(ctx, "", p.save)
 			if err == nil {
 				s := newScript(f.options, p.family)
-				s.clear(st, nil)
+				s.clear(f.options.read(p.family, text), nil)
 				err = f.restore(ctx, p, s.String())
 			}
 			errs = append(errs, err)

@@ -24,11 +24,11 @@ const (
 // The names of our chains, without the instance's prefix.
 const (
 	chainRaw       = "RAW"       // raw: keeps containers from the host's loopback
-	chainForward   = "FWD"       // filter: entry point for forwarded packets
-	chainOwn       = "OWN"       // filter: selects the packets that we send through DOCKER-USER
-	chainOperators = "USER"      // filter: jumps to DOCKER-USER, if that exists
+	chainOwn       = "OWN"       // filter: the gate in FORWARD, which admits the packets of our links and services
+	chainOperators = "USER"      // filter: passes them through DOCKER-USER, and accepts established connections
+	chainForward   = "FWD"       // filter: decides on the other packets
 	chainKeep      = "KEEP"      // filter: blocks traffic that must not leave or re-enter its bridge
-	chainConfined  = "CONFINED"  // filter: drops traffic from bridges with a netstate.Confine rule, unless it is allowed
+	chainConfined  = "CONFINED"  // filter: drops traffic from or to a closed bridge, unless it is allowed
 	chainInbound   = "IN"        // filter: dispatches by bridge to its inbound policy's chain
 	chainOutbound  = "OUTBOUND"  // filter: bridges that allow outbound traffic
 	chainAllow     = "ALLOW"     // filter: allowed pairs of links
@@ -178,18 +178,13 @@ func (f family) chains(table string) []string {
 	}
 }
 
-// jumps returns, in order, the rules that jump from a table's built-in chains to our chains. If operators is true, it
-// includes the jump that leads to DOCKER-USER, the chain for operators' own rules.
-func (f family) jumps(table string, operators bool) []rule {
+// jumps returns the rules that jump from a table's built-in chains to our chains, one for each built-in chain.
+func (f family) jumps(table string) []rule {
 	switch table {
 	case tableRaw:
 		return []rule{to(tableRaw, builtinPrerouting, "-d "+f.loopback, chainRaw).first()}
 	case tableFilter:
-		jumps := []rule{to(tableFilter, builtinForward, "", chainForward).first(), to(tableFilter, builtinOutput, "", chainReset).first()}
-		if operators {
-			jumps = slices.Insert(jumps, 0, to(tableFilter, builtinForward, "", chainOwn).first())
-		}
-		return jumps
+		return []rule{to(tableFilter, builtinForward, "", chainOwn).first(), to(tableFilter, builtinOutput, matchReset, chainReset).first()}
 	default:
 		return []rule{
 			to(tableNAT, builtinPrerouting, "", chainPre),
@@ -235,7 +230,7 @@ func (o Options) translating(f family) []rule {
 func (o Options) layout(f family) string {
 	hash := sha256.New()
 	for _, table := range f.tables() {
-		jumps := f.jumps(table, true)
+		jumps := f.jumps(table)
 		for i := range jumps {
 			jumps[i].match = "" // it only saves time, which is no reason to rebuild the rules of a running host
 		}

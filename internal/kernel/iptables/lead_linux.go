@@ -9,9 +9,9 @@ import (
 )
 
 // This file keeps our inbound policies effective next to Docker. Docker inserts rules at the top of FORWARD that accept
-// all traffic from Docker's bridges, even traffic to our bridges. If those rules precede the jump to our forward chain,
-// we insert an extra jump above them, so that our inbound policies see the traffic first. We cannot move the jump to our
-// forward chain up instead, because that chain accepts packets that Docker 28 would drop.
+// all traffic from Docker's bridges, even traffic to our bridges. If those rules precede the jump to our gate, we insert
+// an extra jump above them, so that our inbound policies see the traffic first. We cannot move the jump to our gate up
+// instead, because our chains accept packets that Docker 28 would drop.
 
 // Docker's chains. Since version 28, DOCKER-BRIDGE holds the jumps to DOCKER.
 const chainDocker, chainDockerBridge = "DOCKER", "DOCKER-BRIDGE"
@@ -58,12 +58,12 @@ func (o Options) lead(f family, saved string) string {
 	found, overtaken, displaced := false, false, false
 	for _, l := range lines {
 		switch {
-		case l.chain == own.chain && l.target != o.prefix()+chainOwn:
+		case l.chain == own.chain:
 			led = append(led, l.linkAfter("-i"))
 		case chainID{l.table, l.chain} != chainID{tableFilter, builtinForward}:
 		case l.comment == o.leadComment():
 			old, displaced = append(old, l), displaced || overtaken || l.target != own.chain
-		case l.target == o.prefix()+chainForward:
+		case l.target == o.prefix()+chainOwn:
 			found = true
 		case dockerChain(l.target):
 			overtaken = overtaken || !found
@@ -80,23 +80,19 @@ func (o Options) lead(f family, saved string) string {
 	for _, l := range old {
 		s.add(tableFilter, "-D", l.spec)
 	}
-	s.lead(bridges, chains[chainID{tableFilter, chainUser}])
+	s.lead(bridges)
 	return s.String()
 }
 
 // lead fills chainLead, which must be empty, and adds the jump to it. If there are no bridges, it deletes the chain instead.
-// operators is true if the chain DOCKER-USER exists.
-func (s *script) lead(bridges []string, operators bool) {
+func (s *script) lead(bridges []string) {
 	if len(bridges) == 0 {
 		s.add(tableFilter, "-X", s.prefix+chainLead)
 		return
 	}
 	comment := s.options.leadComment()
 	for _, bridge := range bridges {
-		if operators {
-			s.put(to(tableFilter, chainLead, "-i "+bridge, chainOwn), comment)
-		}
-		s.put(to(tableFilter, chainLead, "-i "+bridge, chainInbound), comment)
+		s.put(to(tableFilter, chainLead, "-i "+bridge, chainOwn), comment)
 	}
 	s.put(to(tableFilter, builtinForward, "-m conntrack ! --ctstate RELATED,ESTABLISHED,DNAT", chainLead).first(), comment)
 }

@@ -34,8 +34,8 @@ func TestDockerStartsLast(t *testing.T) {
 			if ask(foreign, "tcp", "10.9.1.2:80", kerneltest.Limit) == "" {
 				t.Fatalf("%s: Docker's rule has no effect", link)
 			}
-			if first := keepLead(); first != keepLead() || strings.Count(first, "layout lead") != 1+2*(number-1) || len(leading.FindAllString(first, -1)) != 1 {
-				t.Errorf("%s: want one lasting jump in FORWARD, and two behind it for each bridge:\n%s", link, first)
+			if first := keepLead(); first != keepLead() || strings.Count(first, "layout lead") != number || len(leading.FindAllString(first, -1)) != 1 {
+				t.Errorf("%s: want one lasting jump in FORWARD, and one behind it for each bridge:\n%s", link, first)
 			}
 			if got := ask(foreign, "tcp", "10.9.1.2:80", silence); got != "" {
 				t.Errorf("%s: an unpublished port answers %q", link, got)

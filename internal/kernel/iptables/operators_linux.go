@@ -8,7 +8,7 @@ import (
 // This file has a packet pass DOCKER-USER once, although both Docker and we jump there. Twice would halve a rate limit.
 //
 // We cannot rely on Docker's jump, because dockerd deletes it and inserts it again whenever it starts. So our own jump
-// stays, but beside Docker's it takes only the packets that our forward chain then accepts or drops, which never get to
+// stays, but beside Docker's it takes only the packets that our forward chains then accept or drop, which never get to
 // a later jump. If Docker's jump comes before ours, those packets take a shortcut around it. Whenever these rules are
 // out of date, a packet of our links passes the chain twice, and never not at all.
 
@@ -23,16 +23,16 @@ func (l line) isDockersJump() bool {
 	return l.table == tableFilter && l.spec == builtinForward+" -j "+chainUser
 }
 
-// operatorRules returns the static rules that refer to DOCKER-USER, other than those in built-in chains.
-func operatorRules(operators bool) []rule {
+// staticBeside returns the fixed rules of our chains. If operators is true, they begin with the jump to DOCKER-USER.
+func (o Options) staticBeside(f family, operators bool) []rule {
 	if !operators {
-		return nil
+		return o.static(f)
 	}
-	return []rule{does(tableFilter, chainOperators, "", chainUser)}
+	return append([]rule{does(tableFilter, chainOperators, "", chainUser)}, o.static(f)...)
 }
 
 // selectAll returns the rule that sends all other forwarded packets through DOCKER-USER too, if no other program does.
-func selectAll() rule { return to(tableFilter, chainOwn, "", chainOperators).asGoto() }
+func selectAll() rule { return does(tableFilter, chainOwn, "", chainUser) }
 
 // dockerLinks returns the links that Docker's filter rules name, including the bridges of its internal networks.
 func dockerLinks(lines []line) (links []string) {
@@ -54,7 +54,7 @@ func shortcutRules(dockerLinks []string) []rule {
 	for _, link := range dockerLinks {
 		rules = append(rules, does(tableFilter, chainShortcut, "-i "+link, "RETURN"), does(tableFilter, chainShortcut, "-o "+link, "RETURN"))
 	}
-	return append(rules, to(tableFilter, chainShortcut, "", chainOwn), to(tableFilter, chainShortcut, "", chainForward))
+	return append(rules, to(tableFilter, chainShortcut, "", chainOwn))
 }
 
 // needsShortcut reports whether a shortcut before the given rules of FORWARD would skip Docker's jump on the way to ours,
@@ -81,10 +81,11 @@ func (s *script) passOnce(chains map[chainID]bool, lines []line) {
 	forward := in(builtinForward)
 
 	if chains[chainID{tableFilter, s.prefix + chainOwn}] {
-		switch hasJump, selectsAll := slices.ContainsFunc(forward, line.isDockersJump), slices.ContainsFunc(in(s.prefix+chainOwn), isOnce); {
-		case hasJump && selectsAll:
+		lacksJump := chains[chainID{tableFilter, chainUser}] && !slices.ContainsFunc(forward, line.isDockersJump)
+		switch selectsAll := slices.ContainsFunc(in(s.prefix+chainOwn), isOnce); {
+		case !lacksJump && selectsAll:
 			s.add(tableFilter, "-D", selectAll().text(s.prefix, comment))
-		case !hasJump && !selectsAll:
+		case lacksJump && !selectsAll:
 			s.put(selectAll(), comment)
 		}
 	}

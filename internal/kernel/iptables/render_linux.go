@@ -32,17 +32,13 @@ func (f family) concerns(i netstate.Intent) bool {
 func (f family) rules(i netstate.Intent) []rule {
 	switch i.Kind {
 	case netstate.Inbound:
-		rules := []rule{
-			to(tableFilter, chainOwn, "-i "+i.Link, chainOperators).asGoto(),
-			to(tableFilter, chainOwn, "-o "+i.Link, chainOperators).asGoto(),
-			to(tableFilter, chainInbound, "-o "+i.Link, policyChain(i.Policy)).asGoto(),
+		rules := []rule{gate("-i " + i.Link), gate("-o " + i.Link), to(tableFilter, chainInbound, "-o "+i.Link, policyChain(i.Policy)).asGoto()}
+		if i.Policy == netstate.Nothing { // it applies to established connections too
+			return append(rules, to(tableFilter, chainKeep, "-o "+i.Link, chainConfined))
 		}
-		if i.Policy != netstate.Nothing {
-			rules = append(rules, does(tableFilter, chainOutbound, "-i "+i.Link, "ACCEPT"))
-		}
-		return rules
+		return append(rules, does(tableFilter, chainOutbound, "-i "+i.Link, "ACCEPT"))
 	case netstate.Confine:
-		return []rule{to(tableFilter, chainKeep, "-i "+i.Link, chainConfined)}
+		return []rule{gate("-i " + i.Link), to(tableFilter, chainKeep, "-i "+i.Link, chainConfined)}
 	case netstate.Allow:
 		pair := "-i " + i.From + " -o " + i.Link
 		return []rule{
@@ -50,7 +46,8 @@ func (f family) rules(i netstate.Intent) []rule {
 			does(tableFilter, chainAllow, pair, "ACCEPT"),
 		}
 	case netstate.Separate:
-		return []rule{does(tableFilter, chainKeep, "-i "+i.Link+" -o "+i.Link, "DROP")}
+		within := "-i " + i.Link + " -o " + i.Link
+		return []rule{gate(within), does(tableFilter, chainKeep, within, "DROP")}
 	case netstate.Loopback:
 		return []rule{
 			does(tableRaw, chainRaw, "-i "+i.Link+" -d "+f.loopback, "DROP"),
@@ -76,6 +73,11 @@ func (f family) rules(i netstate.Intent) []rule {
 		return []rule{does(tableFilter, chainOpen, fmt.Sprintf("-d %s %s", i.Target, service(i)), "ACCEPT")}
 	}
 	return nil
+}
+
+// gate returns the rule that admits the matching packets to our forward chains. It must precede [selectAll].
+func gate(match string) rule {
+	return to(tableFilter, chainOwn, match, chainOperators).asGoto().first()
 }
 
 // publish returns the DNAT rule for a published port or range. For a range the target has no port, so each port maps to

@@ -1,6 +1,7 @@
 package iptables_test
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -161,7 +162,7 @@ func (s *scratch) forward() []string {
 func TestOperatorsComeFirst(t *testing.T) {
 	each(t, func(t *testing.T, variant string) {
 		s := newScratch(t, variant)
-		ours, user := prefix+"FWD", prefix+"OWN"
+		ours := prefix + "OWN"
 		expect := func(what string, want ...string) {
 			t.Helper()
 			if diff := cmp.Diff(want, s.forward()); diff != "" {
@@ -180,7 +181,10 @@ func TestOperatorsComeFirst(t *testing.T) {
 			t.Errorf("in force, although the operators come last: %q", got)
 		}
 		s.apply(add)
-		expect("made later", user, ours, "ACCEPT", ours)
+		expect("made later", ours, "ACCEPT", ours)
+		if first := regexp.MustCompile(`-A \S+\.USER .*`).FindString(s.saved("iptables")); !strings.HasSuffix(first, "-j DOCKER-USER") {
+			t.Errorf("the first rule behind the gate is %q", first)
+		}
 		if diff := cmp.Diff(owned("network/1", all(t)), s.observed()); diff != "" {
 			t.Errorf("observed with (-want +got):\n%s", diff)
 		}
@@ -189,7 +193,7 @@ func TestOperatorsComeFirst(t *testing.T) {
 		expect("removed", "ACCEPT")
 		s.run("ip6tables -N DOCKER-USER")
 		s.apply(add)
-		expect("there before", user, ours, "ACCEPT", user, ours)
+		expect("there before", ours, "ACCEPT", ours)
 		// A jump to DOCKER-USER behind ours is too late; one before ours is good,
 		// whichever program made it.
 		s.run("iptables -D FORWARD 1", "iptables -A FORWARD -j DOCKER-USER")
@@ -197,13 +201,13 @@ func TestOperatorsComeFirst(t *testing.T) {
 			t.Errorf("in force, although the operators come last: %q", got)
 		}
 		s.apply(add)
-		expect("too late", user, ours, "ACCEPT", "DOCKER-USER", user, ours)
+		expect("too late", ours, "ACCEPT", "DOCKER-USER", ours)
 		// Gone, with what leads there.
 		s.run("iptables -F FORWARD", "iptables -F "+prefix+"USER", "iptables -F DOCKER-USER", "iptables -X DOCKER-USER")
 		if got := s.observed(); slices.Contains(got, "network/1 loopback br-1") {
 			t.Errorf("in force, although nothing leads there: %q", got)
 		}
 		s.apply(add)
-		expect("gone", ours, user, ours)
+		expect("gone", ours, ours)
 	})
 }

@@ -131,8 +131,19 @@ func (s *script) clear(st *state, keep map[chainID]bool) {
 	st.operators, st.dockerJumps = operators, dockerJumps
 }
 
-// build creates all our chains with their static rules.
+// build creates all our chains with their static rules, and the jumps to them.
 func (s *script) build(st *state) {
+	s.buildChains(st)
+	for _, table := range s.family.tables() {
+		for _, r := range slices.Backward(s.family.jumps(table)) {
+			s.put(r, s.static)
+			st.jumps = append(st.jumps, line{table: table, spec: r.text(s.prefix, s.static)})
+		}
+	}
+}
+
+// buildChains replaces all that st lists by our chains with their static rules.
+func (s *script) buildChains(st *state) {
 	chains := make(map[chainID]bool)
 	for _, table := range s.family.tables() {
 		for _, chain := range s.family.chains(table) {
@@ -141,18 +152,11 @@ func (s *script) build(st *state) {
 	}
 	s.clear(st, chains)
 	st.chains, st.whole = chains, true
-	for _, r := range append(s.options.static(s.family), operatorRules(st.operators)...) {
+	for _, r := range s.options.staticBeside(s.family, st.operators) {
 		s.put(r, s.static)
 	}
-	if !st.dockerJumps {
+	if st.operators && !st.dockerJumps {
 		s.put(selectAll(), s.options.onceComment())
-	}
-	for _, table := range s.family.tables() {
-		// Insert in reverse order, since each insertion goes to the top.
-		for _, r := range slices.Backward(s.family.jumps(table, st.operators)) {
-			s.put(r, s.static)
-			st.jumps = append(st.jumps, line{table: table, spec: r.text(s.prefix, s.static)})
-		}
 	}
 }
 
@@ -197,10 +201,10 @@ func (s *script) rewrite(p chainID, st *state) {
 			s.put(r, comment)
 		}
 	}
-	for _, r := range s.options.static(s.family) {
+	for _, r := range s.options.staticBeside(s.family, st.operators) {
 		put(r, s.static)
 	}
-	if !st.dockerJumps {
+	if st.operators && !st.dockerJumps {
 		put(selectAll(), s.options.onceComment())
 	}
 	for _, e := range slices.SortedFunc(maps.Keys(st.present), entry.compare) {

@@ -11,6 +11,7 @@ const (
 	matchTranslated = "-m conntrack --ctstate DNAT"
 	matchAnswers    = "-m conntrack --ctstate RELATED,ESTABLISHED"
 	matchInvalid    = "-m conntrack --ctstate INVALID"
+	matchReset      = "-p tcp -m tcp --tcp-flags RST RST"
 )
 
 // matchService returns a match for packets of connections to published services, which our nftables ingress table has
@@ -35,13 +36,17 @@ func policyChain(policy netstate.Policy) string {
 	}
 }
 
-// filtering returns the static rules of the filter table. Forwarded packets, including replies, first pass the rules
-// that block traffic from leaving or re-entering a bridge. Next come the bridges' inbound policies, and then the rules
-// that accept outbound traffic, which are needed because the host's FORWARD policy may be DROP. Packets that involve
-// none of our bridges fall through.
+// filtering returns the static rules of the filter table. Only the packets of our links and services get past the gate.
+// They first pass the rules that block traffic from leaving or entering a bridge, which also apply to established
+// connections. Such connections are then accepted. Other packets go on to the bridges' inbound policies, and then to the
+// rules that accept outbound traffic, which are needed because the host's FORWARD policy may be DROP.
 func (o Options) filtering(f family) []rule {
 	rules := []rule{
 		to(tableFilter, chainOwn, matchService(), chainOperators).asGoto(),
+		to(tableFilter, chainOperators, "", chainKeep),
+		does(tableFilter, chainOperators, matchAnswers, "ACCEPT"),
+		to(tableFilter, chainOperators, "", chainForward).asGoto(),
+		// Our rule in DOCKER-USER jumps straight to this chain, which must therefore be complete by itself.
 		to(tableFilter, chainForward, "", chainKeep),
 		to(tableFilter, chainForward, matchInvalid, chainUnknown),
 		to(tableFilter, chainForward, "", chainInbound),
@@ -53,7 +58,7 @@ func (o Options) filtering(f family) []rule {
 		// Drop RSTs that conntrack finds invalid, to keep the host from resetting containers' connections. The host
 		// sends such an RST when an out-of-window segment for a container skips NAT and reaches the host's own TCP
 		// stack.
-		does(tableFilter, chainReset, "-p tcp -m tcp --tcp-flags RST RST "+matchInvalid, "DROP"),
+		does(tableFilter, chainReset, matchReset+" "+matchInvalid, "DROP"),
 	}
 	for _, p := range policies() {
 		rules = append(rules, o.policy(f, p)...)

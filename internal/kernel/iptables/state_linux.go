@@ -140,11 +140,11 @@ func (o Options) whole(f family, s *state, fixed map[chainID][]string) bool {
 				return false
 			}
 		}
-		for _, r := range f.jumps(table, s.operators) {
+		for _, r := range f.jumps(table) {
 			add(r)
 		}
 	}
-	for _, r := range append(o.static(f), operatorRules(s.operators)...) {
+	for _, r := range o.staticBeside(f, s.operators) {
 		add(r)
 	}
 	if len(want) != len(fixed) {

@@ -49,7 +49,7 @@ func (o Options) concerned(m nftevents.Message) bool {
 		return strings.HasPrefix(name, o.prefix()) || name == chainUser
 	case unix.NFT_MSG_NEWRULE, unix.NFT_MSG_DELRULE:
 		name := m.Text(attributeRuleChain)
-		leads := slices.ContainsFunc(f.jumps(table(m), true), func(r rule) bool { return r.chain == name })
+		leads := slices.ContainsFunc(f.jumps(table(m)), func(r rule) bool { return r.chain == name })
 		// Docker deletes rules of its own from PREROUTING and POSTROUTING whenever a container stops.
 		lostJump := leads && m.Kind == unix.NFT_MSG_DELRULE && (name == builtinForward || m.Mentions(o.prefix()))
 		isDockersJump := name == builtinForward && m.Mentions(chainUser)

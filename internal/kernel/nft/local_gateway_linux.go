@@ -33,7 +33,10 @@ func isLocalGateway(i netstate.Intent) bool { return i.Kind == netstate.LocalGat
 func (o Options) localGateways() layout {
 	name := nftables.TypeIFName
 	in, out := expr.MetaKeyIIFNAME, expr.MetaKeyOIFNAME
-	tunnel := func(link expr.MetaKey) match { return all(meta(link, register1), inSet(setGatewayTunnels)) }
+	// The frames of every bridge on the host pass these hooks. The name's prefix spares most of them the set lookup.
+	tunnel := func(link expr.MetaKey) match {
+		return all(meta(link, register1), equals([]byte(netstate.TunnelPrefix)...), meta(link, register1), inSet(setGatewayTunnels))
+	}
 	field := func(base expr.PayloadBase, offset, bytes, register uint32) match {
 		return match{&expr.Payload{Base: base, Offset: offset, Len: bytes, DestRegister: register}}
 	}
@@ -75,7 +78,7 @@ func (o Options) localGateways() layout {
 			base("input", nftables.ChainHookInput, bridgeFilter(), nftables.ChainTypeFilter,
 				static("drop frames from other hosts to this host", tunnel(in), drop())),
 			base("forward", nftables.ChainHookForward, bridgeFilter(), nftables.ChainTypeFilter,
-				static("check broadcasts and multicasts to other hosts", isMulticast(), tunnel(out), jump(chainToTunnel))),
+				static("check broadcasts and multicasts to other hosts", tunnel(out), isMulticast(), jump(chainToTunnel))),
 			base("output", nftables.ChainHookOutput, bridgeFilter(), nftables.ChainTypeFilter,
 				static("drop frames from this host to other hosts", tunnel(out), drop())),
 		},

@@ -211,19 +211,30 @@ func (e *evaluation) run(c Chain) Verdict {
 // userChain is the iptables chain for operators' own rules.
 const userChain = "DOCKER-USER"
 
-// ownChains is the name prefix of our iptables chains. ownForward is the suffix of the one for forwarded packets, and
-// ownSelector that of the one which leads to DOCKER-USER.
-const ownChains, ownForward, ownSelector = "LN-", ".FWD", ".OWN"
+// ownChains is the name prefix of our iptables chains. ownForward is the suffix of the one that decides on forwarded packets,
+// and ownGate that of the one which leads them there by way of DOCKER-USER.
+const ownChains, ownForward, ownGate = "LN-", ".FWD", ".OWN"
+
+// ownChain returns the outcomes of one of our iptables chains for a traced packet. It does not read the chain's rules, because
+// the caller evaluates them from the configuration.
+func (e *evaluation) ownChain(name string) Verdict {
+	v := returned
+	switch {
+	case strings.HasSuffix(name, ownGate):
+		v = e.chain(userChain)
+	case !strings.HasSuffix(name, ownForward):
+		return returned
+	}
+
+	if v&returned != 0 && (e.packet.Managed || e.packet.Service) {
+		return v&^returned | Accepted
+	}
+	return v
+}
 
 func (e *evaluation) chain(name string) (out Verdict) {
-	if p := e.packet; p.traced && strings.HasPrefix(name, ownChains) { // skip our chains; the caller evaluates them from the configuration
-		if strings.HasSuffix(name, ownForward) && (p.Managed || p.Service) {
-			return Accepted
-		}
-		if strings.HasSuffix(name, ownSelector) {
-			return e.chain(userChain)
-		}
-		return returned
+	if e.packet.traced && strings.HasPrefix(name, ownChains) {
+		return e.ownChain(name)
 	}
 	if v, ok := e.seen[name]; ok {
 		return v
