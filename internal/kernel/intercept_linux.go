@@ -60,6 +60,25 @@ func (c container) DialBehind(ctx context.Context, namespace, network, address s
 	return conn, err
 }
 
+// dropConntrack replaces Docker's NAT rules for its DNS server by stateless ones, where that is possible. It must run on a
+// thread in the container's namespace.
+func (c container) dropConntrack(ctx context.Context, want netstate.Redirect) error {
+	replaced, closeSocket, err := intercept(want).ReplaceNAT()
+	c.closeLater(closeSocket)
+	if !replaced {
+		return err
+	}
+
+	// The entries expect replies from Docker's port, which the next rules rewrite before conntrack.
+	if err := forgetFlows(ctx, []netip.Addr{want.Address.Addr()}); err != nil {
+		c.h.log.Warn("cannot flush a container's conntrack entries; a DNS query may go unanswered", "error", err)
+	}
+
+	_, closeSocket, err = intercept(want).Apply()
+	c.closeLater(closeSocket)
+	return err
+}
+
 // intercept converts a DNS redirect to its nftables form. These rules always use nftables, even if the firewall backend
 // is iptables. The same is true of the rules for service VIPs.
 func intercept(r netstate.Redirect) nft.Intercept {

@@ -82,6 +82,9 @@ type Redirect struct {
 	// Mode says how our DNS server shares Address with a container engine's own DNS server. It is zero if the engine has
 	// no server there.
 	Mode RedirectMode
+	// Stateless allows RedirectAhead to replace the engine's NAT rules for Address by stateless ones, which turns conntrack
+	// off in the namespace. The replacement lasts as long as the namespace.
+	Stateless bool
 }
 
 // RedirectMode says how a Redirect shares its address with a container engine's DNS server.

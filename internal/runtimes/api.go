@@ -7,7 +7,9 @@ import (
 	"net/netip"
 	"net/url"
 	"regexp"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
@@ -49,6 +51,9 @@ type container struct {
 		PublishAllPorts bool
 		// DNS lists the servers of --dns.
 		DNS []string
+		// Privileged and CapAdd grant capabilities beyond the runtime's defaults.
+		Privileged bool
+		CapAdd     []string
 	}
 	NetworkSettings struct {
 		// SandboxKey is the path of the container's network namespace, which changes each time the container starts.
@@ -85,6 +90,14 @@ func (a *reportedAddress) UnmarshalText(text []byte) error {
 	parsed, _ := netip.ParseAddr(string(text)) // zero if it is no address
 	a.Addr = parsed.Unmap()
 	return nil
+}
+
+// hasNetAdmin reports whether a Docker container has CAP_NET_ADMIN.
+func (c container) hasNetAdmin() bool {
+	return c.HostConfig.Privileged || slices.ContainsFunc(c.HostConfig.CapAdd, func(name string) bool {
+		name = strings.TrimPrefix(strings.ToUpper(name), "CAP_")
+		return name == "NET_ADMIN" || name == "ALL"
+	})
 }
 
 // health returns "paused", "starting" or "unhealthy" if the container cannot serve traffic, and "" if it can. A paused

@@ -215,6 +215,7 @@ func TestDNSInsideDockerContainers(t *testing.T) {
 	client := s.box("client", "--network", "app", "--network-alias", "web", "--dns", ownServer)
 	s.dnetDo("policy", "create", "jail.app", "--egress", "--for", "role=jailed", "--allow", "allowed.example:443")
 	jailed := s.box("jailed", "--network", "app", "--label", "role=jailed")
+	s.withoutConntrack(client)
 	s.names(client)
 	s.hostNames(s.farNamespace)
 	s.confined(jailed, client)
@@ -246,6 +247,23 @@ func TestDNSInsideDockerContainers(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// withoutConntrack checks that a container has lost Docker's NAT rules, and that one with CAP_NET_ADMIN keeps them.
+func (s *dnsSite) withoutConntrack(client string) {
+	admin := s.box("admin", "--network", "app", "--cap-add", "net_admin")
+	if strings.Contains(s.sh(admin, "nft list tables"), "ip nat") { // not with iptables-legacy, or Docker's nftables backend
+		s.await("Docker's NAT rules to be replaced", func() error {
+			if tables := s.sh(client, "nft list tables"); strings.Contains(tables, "ip nat") {
+				return errors.New(tables)
+			}
+			return nil
+		})
+	}
+	if tables := s.sh(admin, "nft list tables"); strings.Contains(tables, "netdev") {
+		s.t.Errorf("a container with CAP_NET_ADMIN has:\n%s", tables)
+	}
+	s.dockerDo("rm", "--force", "admin")
 }
 
 // names checks a container on "app" with the alias "web" and its own DNS server, while its networks change.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -35,6 +36,14 @@ func redirectMode(v *cnm.View, sandboxID string) netstate.RedirectMode {
 		return netstate.RedirectExclusive
 	}
 	return netstate.RedirectAhead
+}
+
+// needsNoConntrack reports whether a Docker container can do without Docker's NAT rules, and the conntrack that they turn on.
+// A container with CAP_NET_ADMIN may read or edit those rules, as kind's nodes do. Draining a backend counts its UDP flows in
+// conntrack.
+func needsNoConntrack(v *cnm.View, sandboxID string) bool {
+	isBackend := func(ep *cnm.Endpoint) bool { return ep.Service != "" }
+	return v.Sandbox(sandboxID).Runtime.NoNetAdmin && !slices.ContainsFunc(v.Members(sandboxID), isBackend)
 }
 
 // dockerNames returns the names that Docker's DNS server has for a local network, or nil if there are none.
@@ -139,6 +148,7 @@ func (b *sandboxDNS) writeRedirect(ctx context.Context, view func() *cnm.View) e
 		b.updateScope(v)
 		redirect := *b.redirect.Load()
 		redirect.Mode = mode
+		redirect.Stateless = mode == netstate.RedirectAhead && needsNoConntrack(v, b.id)
 		b.exclusive.Store(mode == netstate.RedirectExclusive)
 
 		part := netstate.Part{Owner: sb.Owner(), Namespace: sb.NamespacePath(), Tables: []netstate.Table{redirect}}

@@ -16,7 +16,9 @@ type chain struct {
 	hook     *nftables.ChainHook
 	priority *nftables.ChainPriority
 	kind     nftables.ChainType
-	rules    []rule
+	// device is the link of a base chain in family netdev.
+	device string
+	rules  []rule
 }
 
 // rule is an nftables rule whose expressions never change. Its comment, which the nft program shows, says what the rule

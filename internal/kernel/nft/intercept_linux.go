@@ -17,9 +17,10 @@ type Intercept struct {
 	Mode netstate.RedirectMode
 }
 
-// layouts returns two alternative layouts for the table. The first is preferred. The second uses DNAT, and is
-// the fallback for a kernel that has no tproxy or refuses rules that write into packets.
-func (i Intercept) layouts() alternatives {
+// layouts returns the alternative layouts for the table. The first is preferred. The second uses DNAT, and is the fallback
+// for a kernel that has no tproxy or refuses rules that write into packets. engine is nil unless a stateless redirect has
+// replaced the engine's NAT rules.
+func (i Intercept) layouts(engine *Redirect) alternatives {
 	filter, output, ports := nftables.ChainTypeFilter, nftables.ChainHookOutput, i.chain()
 	translate := chain{
 		name: "translate-" + ports, kind: nftables.ChainTypeNAT, hook: output, priority: priorityOffset(nftables.ChainPriorityNATDest, -10), rules: i.translation(),
@@ -28,12 +29,22 @@ func (i Intercept) layouts() alternatives {
 		guard := chain{name: "guard-" + ports, kind: filter, hook: nftables.ChainHookInput, priority: nftables.ChainPriorityFilter, rules: i.guard()}
 		return alternatives{i.layout(append(i.rewriting(), guard)...), i.layout(translate, guard)}
 	}
+	if engine != nil {
+		return alternatives{i.steer(i.statelessSteering(*engine), i.statelessReplies(*engine))}
+	}
+
 	translate.name, translate.rules = "ahead-"+translate.name, append([]rule{ownQueries()}, translate.rules...)
-	steer := i.layout(
-		base("ahead-"+ports, nftables.ChainHookPrerouting, nftables.ChainPriorityMangle, filter, i.steering()...),
-		base("replies-"+ports, output, nftables.ChainPriorityRaw, filter, i.replies()...))
-	steer.shapes = []setShape{{name: enginePorts, key: types(nftables.TypeInetService), data: types(nftables.TypeInetService), learned: unsized}}
-	return alternatives{steer, i.layout(translate)}
+	return alternatives{i.steer(i.steering(), i.replies()), i.layout(translate)}
+}
+
+// steer returns a layout that uses tproxy. All such layouts have the same chains, so that one transaction leads from one to
+// another.
+func (i Intercept) steer(incoming, outgoing []rule) layout {
+	l := i.layout(
+		base("ahead-"+i.chain(), nftables.ChainHookPrerouting, nftables.ChainPriorityMangle, nftables.ChainTypeFilter, incoming...),
+		base("replies-"+i.chain(), nftables.ChainHookOutput, nftables.ChainPriorityRaw, nftables.ChainTypeFilter, outgoing...))
+	l.shapes = []setShape{{name: enginePorts, key: types(nftables.TypeInetService), data: types(nftables.TypeInetService), learned: unsized}}
+	return l
 }
 
 // enginePorts is the name of a map from the source port of a recent UDP query to the port that the container engine's
@@ -56,25 +67,38 @@ func ownQueries() rule {
 // container engine, such as Docker. tproxy does nothing if no socket is listening, so the container engine's DNS server
 // answers while ours is stopped.
 func (i Intercept) steering() []rule {
-	v4 := families()[0]
-	out := []rule{static("accept packets to other addresses", v4.address(v4.destination, register1), differs(i.Address.AsSlice()...), accept()), ownQueries()}
+	out := []rule{i.otherAddresses(), ownQueries()}
 	for _, s := range i.servers() {
-		var note match
-		if s.protocol == netstate.UDP {
-			note = match{
-				transportPort(offsetSourcePort), &expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offsetDestinationPort, Len: 2, DestRegister: register2},
-				&expr.Dynset{SetName: enginePorts, Operation: unix.NFT_DYNSET_OP_UPDATE, SrcRegKey: register1, SrcRegData: register2, Timeout: enginePortTime},
-			}
-		}
 		out = append(out, static("divert queries to dnet's DNS server, if it is listening", isProtocol(byte(s.protocol)),
 			match{&expr.Ct{Key: expr.CtKeyDIRECTION, Register: register1}}, equals(0),
 			match{&expr.Ct{Key: expr.CtKeyPROTODST, Register: register1}}, equals(port(i.Port)...),
-			match{
-				immediate(i.Address.AsSlice()), &expr.Immediate{Register: register2, Data: port(s.port)},
-				&expr.TProxy{Family: unix.NFPROTO_IPV4, RegAddr: register1, RegPort: register2},
-			}, note))
+			i.divert(s), noteEnginePort(s)))
 	}
 	return out
+}
+
+func (i Intercept) otherAddresses() rule {
+	v4 := families()[0]
+	return static("accept packets to other addresses", v4.address(v4.destination, register1), differs(i.Address.AsSlice()...), accept())
+}
+
+// divert gives a packet to our server's socket. The rule ends here if there is no such socket.
+func (i Intercept) divert(s server) match {
+	return match{
+		immediate(i.Address.AsSlice()), &expr.Immediate{Register: register2, Data: port(s.port)},
+		&expr.TProxy{Family: unix.NFPROTO_IPV4, RegAddr: register1, RegPort: register2},
+	}
+}
+
+// noteEnginePort adds a UDP query's ports to enginePorts.
+func noteEnginePort(s server) match {
+	if s.protocol != netstate.UDP {
+		return nil
+	}
+	return match{
+		transportPort(offsetSourcePort), &expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offsetDestinationPort, Len: 2, DestRegister: register2},
+		&expr.Dynset{SetName: enginePorts, Operation: unix.NFT_DYNSET_OP_UPDATE, SrcRegKey: register1, SrcRegData: register2, Timeout: enginePortTime},
+	}
 }
 
 // replies returns the rules that rewrite the source port of our DNS server's UDP replies. A reply gets the port of the
@@ -84,22 +108,27 @@ func (i Intercept) steering() []rule {
 //
 // TCP needs no such rules, because an accepted socket keeps the port that the engine's DNAT chose.
 func (i Intercept) replies() []rule {
-	v4 := families()[0]
-	ours := all(v4.address(v4.source, register1), equals(i.Address.AsSlice()...), isProtocol(unix.IPPROTO_UDP), match{transportPort(offsetSourcePort)}, equals(port(i.UDP)...))
-	write := writePort(offsetSourcePort, offsetChecksumUDP)
 	return []rule{
-		static("send replies from the port that conntrack expects", ours,
-			match{transportPort(offsetDestinationPort), &expr.Lookup{SetName: enginePorts, SourceRegister: register1, DestRegister: register1, IsDestRegSet: true}, write}, accept()),
-		static("send late replies from the port that the client queried", ours, match{&expr.Notrack{}, immediate(port(i.Port)), write}),
+		static("send replies from the port that conntrack expects", i.expectedPort(), accept()),
+		static("send late replies from the port that the client queried", i.from(i.servers()[0]),
+			match{&expr.Notrack{}, immediate(port(i.Port)), writePort(offsetSourcePort, offsetChecksumUDP)}),
 	}
+}
+
+// expectedPort gives our server's UDP reply the source port that enginePorts has for its client. The rule ends here if there
+// is none.
+func (i Intercept) expectedPort() match {
+	return all(i.from(i.servers()[0]), match{
+		transportPort(offsetDestinationPort), &expr.Lookup{SetName: enginePorts, SourceRegister: register1, DestRegister: register1, IsDestRegSet: true},
+		writePort(offsetSourcePort, offsetChecksumUDP),
+	})
 }
 
 // guard returns the rules that block queries to the container engine's DNS server, because such queries would bypass
 // egress policies. The rules make no exception for dnet's own queries. A container with CAP_NET_RAW could forge any
 // address, mark or priority on which an exception relied.
 func (i Intercept) guard() []rule {
-	v4 := families()[0]
-	out := []rule{static("accept packets to other addresses", v4.address(v4.destination, register1), differs(i.Address.AsSlice()...), accept())}
+	out := []rule{i.otherAddresses()}
 	for _, s := range i.servers() {
 		out = append(out, static("accept queries to dnet's DNS server", isProtocol(byte(s.protocol)), destinationPort(register1), equals(port(s.port)...), accept()))
 	}
@@ -109,9 +138,14 @@ func (i Intercept) guard() []rule {
 // Apply writes the table in the calling thread's namespace, unless it is already correct. See [Redirect.Apply] for the
 // results. Apply also sets dnat when it deletes the table, because flows may remain from a DNAT rule.
 func (i Intercept) Apply() (dnat bool, closeSocket func() error, err error) {
-	if i.Mode != netstate.RedirectOff {
-		return i.layouts().apply("redirect " + i.Address.String())
+	engine, err := i.statelessEngine()
+	if err != nil {
+		return false, nil, err
 	}
+	if i.Mode != netstate.RedirectOff || engine != nil { // a firewall in the namespace needs statelessReplies in every mode
+		return i.layouts(engine).apply("redirect " + i.Address.String())
+	}
+
 	if off, err := i.Present(true); off || err != nil {
 		return false, nil, err
 	}
@@ -122,15 +156,20 @@ func (i Intercept) Apply() (dnat bool, closeSocket func() error, err error) {
 // Present reports whether the calling thread's namespace is already in the state that Apply would create. For deep, see
 // [Redirect.Present].
 func (i Intercept) Present(deep bool) (bool, error) {
-	if i.Mode != netstate.RedirectOff {
-		return i.layouts().present(deep)
+	engine, err := i.statelessEngine()
+	if err != nil {
+		return false, err
 	}
+	if i.Mode != netstate.RedirectOff || engine != nil {
+		return i.layouts(engine).present(deep)
+	}
+
 	return query("look for a redirect", func(s socket) (bool, error) {
 		if rules, err := s.listRules(i.layout().table, ""); len(rules) == 0 {
 			return err == nil, err
 		}
 		// With the redirect off, there should be no table. Accept a leftover table of tproxy rules anyway. Those rules
 		// do nothing once our DNS sockets are closed, and deleting them would slow down stopping a container.
-		return i.layouts()[0].holds(s, nil, false)
+		return i.layouts(nil)[0].holds(s, nil, false)
 	})
 }

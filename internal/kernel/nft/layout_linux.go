@@ -158,7 +158,7 @@ func (l layout) selected(n needs) layout {
 
 // add queues the chain, without its rules.
 func (c chain) add(conn *nftables.Conn, table *nftables.Table) *nftables.Chain {
-	return conn.AddChain(&nftables.Chain{Name: c.name, Table: table, Hooknum: c.hook, Priority: c.priority, Type: c.kind})
+	return conn.AddChain(&nftables.Chain{Name: c.name, Table: table, Hooknum: c.hook, Priority: c.priority, Type: c.kind, Device: c.device})
 }
 
 // add queues the rule at the end of a chain.
