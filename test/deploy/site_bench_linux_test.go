@@ -120,6 +120,7 @@ func (c *siteCost) report(b *testing.B, name string, plain *siteCost) {
 	cpu := (c.ticks / c.requests) / (plain.ticks / plain.requests)
 	b.ReportMetric(cpu, name+"-cpu-ratio")
 	b.ReportMetric(c.bytes/c.requests, name+"-B/request")
+	b.Logf("%s: %.2f of plain Compose's CPU time, and %.0f bytes between hosts", name, cpu, c.bytes/c.requests)
 	if cpu > c.goal {
 		b.Errorf("%s: %.2f of plain Compose's CPU time; the goal is %.2f", name, cpu, c.goal)
 	}
@@ -127,6 +128,7 @@ func (c *siteCost) report(b *testing.B, name string, plain *siteCost) {
 	if total := c.served[0] + c.served[1] + c.served[2]; total > 0 {
 		share := 100 * slices.Max(c.served[:]) / total
 		b.ReportMetric(share, name+"-busiest-%")
+		b.Logf("%s: the busiest application has served %.0f %%", name, share)
 		if share > goalShare {
 			b.Errorf("%s: one application has served %.0f %% of the requests; the goal is %d %%", name, share, goalShare)
 		}
