@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"net"
 	"net/http"
 	"net/netip"
 	"time"
@@ -33,6 +34,8 @@ type Membership interface {
 	// Expel removes the host with the given address from the cluster. It removes that host's etcd member, if it has
 	// one, and calls the remove callback to remove the host itself.
 	Expel(ctx context.Context, host netip.Addr, remove func(context.Context) error) error
+	// OpenStream connects to the host with an ID, which must make the same call for this host, with the same ticket.
+	OpenStream(ctx context.Context, hostID, ticket string) (net.Conn, error)
 	// Members returns the addresses of the etcd members, or nil outside a cluster.
 	Members() []netip.Addr
 	// MemberStates returns the values of httpapi.Host.Etcd, by address.

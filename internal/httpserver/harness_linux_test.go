@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"math/big"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -125,6 +126,10 @@ func (membership) DisconnectAndLeave(context.Context) (httpapi.ClusterLeft, erro
 
 func (membership) InspectBackup(_ context.Context, path string) (httpapi.ClusterBackup, error) {
 	return httpapi.ClusterBackup{Cluster: path, Hosts: []httpapi.ClusterBackupHost{}, Networks: []httpapi.ClusterBackupNetwork{}}, nil
+}
+
+func (membership) OpenStream(context.Context, string, string) (net.Conn, error) {
+	return nil, cnm.E("", cnm.NotFound, errors.New("no such host"))
 }
 
 func (membership) Revoke() error { return nil }

@@ -247,7 +247,7 @@ func (d *JoinServer) dialMember(r *http.Request) (net.Conn, error) {
 }
 
 // releaseJoinSlot stops counting conn against the join server's connection limit. That limit is meant for short
-// requests, and conn has become a long-lived tunnel to etcd.
+// requests, and conn has become a long-lived tunnel or stream.
 func releaseJoinSlot(conn net.Conn) {
 	if secured, is := conn.(*tls.Conn); is {
 		if bounded, is := secured.NetConn().(*boundedConn); is {

@@ -165,8 +165,6 @@ func (d *transfer) copyImage(ctx context.Context, receivers []*images.Receiver) 
 		d.Notef("%s: get image %s from %s\n", r.Docker.Name, name, d.from.Name)
 	}
 
-	d.noteImageTraffic(receivers)
-
 	start := time.Now()
 	d.sendWithProgress(ctx, receivers)
 	seconds := time.Since(start).Seconds()

@@ -288,6 +288,14 @@ func (s *fakeSite) loadImage(h *fakeHost, compressed []byte) (id string, _ error
 	return h.addImage(image).ID, nil
 }
 
+func (*fakeAgent) PushImage(context.Context, agent.PushQuery, io.Writer) error {
+	return errors.ErrUnsupported
+}
+
+func (*fakeAgent) LoadImage(context.Context, agent.LoadQuery) (images.Loaded, error) {
+	return images.Loaded{}, errors.ErrUnsupported
+}
+
 // ExportImage is not called, since no fake host has a socket or an SSH login.
 func (*fakeAgent) ExportImage(context.Context, agent.ImageQuery, io.Writer) error {
 	return errors.ErrUnsupported

@@ -3,10 +3,14 @@ package fleet
 import (
 	"context"
 	"io"
+	"strconv"
+	"strings"
 
+	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/internal/util/release"
 )
 
 // LargeTransfer is the size, in bytes, from which a transfer is announced.
@@ -30,7 +34,54 @@ func (h *Host) ImageStore() images.Docker {
 		Request:     h.Request,
 		MaxRequests: MaxRequests,
 		Export:      h.Link.exportImage,
+		Dial:        h.Link.dialDocker,
+		Peer:        h.newImagePeer(),
 	}
+}
+
+// findOwnSockets returns the sockets of this machine's Docker and daemon, or nil if the daemon is not at a Unix socket.
+func findOwnSockets(daemon *client.Client, dockerSocket string) *agent.Sockets {
+	if daemon == nil {
+		return nil
+	}
+	path, isUnix := strings.CutPrefix(daemon.Address(), "unix://")
+	if !isUnix {
+		return nil
+	}
+
+	return &agent.Sockets{Docker: dockerSocket, Daemon: path}
+}
+
+// newImagePeer returns the value for images.Docker.Peer.
+func (h *Host) newImagePeer() *images.Peer {
+	const since = "0.11.0" // another host would wait in vain for an older one
+	if h.Link.sockets == nil || h.ID == "" || release.IsKnownBefore(h.Version, since) {
+		return nil
+	}
+
+	return &images.Peer{
+		HostID: h.ID,
+		Push: func(ctx context.Context, id string, targets []images.Target, progress func(int64)) error {
+			return h.Link.Agent.PushImage(ctx, agent.PushQuery{Sockets: *h.Link.sockets, ID: id, Targets: targets}, progressWriter(progress))
+		},
+		Load: func(ctx context.Context, from images.Stream) (images.Loaded, error) {
+			return h.Link.Agent.LoadImage(ctx, agent.LoadQuery{Sockets: *h.Link.sockets, From: from})
+		},
+	}
+}
+
+// progressWriter passes the numbers that agent.Images.PushImage writes to a function, which may be nil.
+type progressWriter func(bytes int64)
+
+// Write implements io.Writer. A line that arrives in pieces only shows a wrong number for a moment.
+func (report progressWriter) Write(lines []byte) (int, error) {
+	for line := range strings.FieldsSeq(string(lines)) {
+		if bytes, err := strconv.ParseInt(line, 10, 64); err == nil && report != nil {
+			report(bytes)
+		}
+	}
+
+	return len(lines), nil
 }
 
 // ReadImages reads images by their names or IDs into h.Images.

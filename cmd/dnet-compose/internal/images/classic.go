@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
 	"os"
 	"path"
@@ -28,7 +27,7 @@ func (i *Image) isInClassicStore() bool { return layerDirectories[i.GraphDriver.
 
 // classicStore is Docker's root directory.
 type classicStore struct {
-	files  fs.FS
+	files  *os.Root
 	driver string
 }
 
@@ -39,7 +38,7 @@ func (d Docker) listClassicFiles(ctx context.Context, image *Image, selection Se
 		return nil, err
 	}
 
-	text, err := fs.ReadFile(store.files, store.metadataPath("imagedb/content", image.ID))
+	text, err := store.files.ReadFile(store.metadataPath("imagedb/content", image.ID))
 	if err != nil {
 		return nil, err
 	}
@@ -50,10 +49,10 @@ func (d Docker) listClassicFiles(ctx context.Context, image *Image, selection Se
 
 	files := []storedFile{config}
 	entry := archiveEntry{Config: config.name}
-	oci := manifest{SchemaVersion: 2, MediaType: "application/vnd.oci.image.manifest.v1+json", Config: config.Descriptor}
 	needsManifest := selection.includes(indexFile) // it has the sizes of all layers, which take some time to add up
 
 	var chainID string
+	var layers []Descriptor
 	for _, diffID := range image.RootFS.Layers {
 		chainID = extendChain(chainID, diffID)
 		entry.Layers = append(entry.Layers, blobName(diffID))
@@ -66,13 +65,11 @@ func (d Docker) listClassicFiles(ctx context.Context, image *Image, selection Se
 			return nil, err
 		}
 		files = append(files, layer)
-		oci.Layers = append(oci.Layers, layer.Descriptor)
+		layers = append(layers, layer.Descriptor)
 	}
 
 	if needsManifest {
-		text, _ := json.Marshal(oci) // it has only strings and numbers
-		root := newMemoryBlob(oci.MediaType, text)
-		files = append(append(files, root), newIndexFiles(root.Descriptor)...)
+		files = append(files, newManifestFiles(config.Descriptor, layers)...)
 	}
 
 	return append(files, newJSONFile(manifestFile, []archiveEntry{entry})), nil
@@ -96,7 +93,7 @@ func (d Docker) openClassicStore(ctx context.Context, driver string) (classicSto
 	}
 	context.AfterFunc(ctx, func() { _ = root.Close() })
 
-	return classicStore{files: root.FS(), driver: driver}, nil
+	return classicStore{files: root, driver: driver}, nil
 }
 
 // extendChain returns the chain ID of a layer on top of the layers with the chain ID parent, which is empty for the lowest layer.
@@ -116,13 +113,13 @@ func (s classicStore) metadataPath(database, digest string) string {
 func (s classicStore) openLayer(chainID, diffID string) (storedFile, error) {
 	metadata := s.metadataPath("layerdb", chainID)
 
-	cacheID, err := fs.ReadFile(s.files, metadata+"/cache-id")
+	cacheID, err := s.files.ReadFile(metadata + "/cache-id")
 	if err != nil {
 		return storedFile{}, err
 	}
 	unpacked := layerFiles{files: s.files, directory: fmt.Sprintf(layerDirectories[s.driver], cacheID)}
 
-	layer := Descriptor{MediaType: "application/vnd.oci.image.layer.v1.tar", Digest: diffID}
+	layer := Descriptor{MediaType: uncompressedLayer, Digest: diffID}
 	err = s.readTarSplit(metadata, func(entries storage.Unpacker) (err error) {
 		layer.Size, err = measureArchive(entries)
 		return err
@@ -166,9 +163,9 @@ func measureArchive(entries storage.Unpacker) (size int64, _ error) {
 	}
 }
 
-// layerFiles is the directory with the files of a layer.
+// layerFiles is the directory with the files of a layer. It is no fs.FS, which would refuse a name that is not UTF-8.
 type layerFiles struct {
-	files     fs.FS
+	files     *os.Root
 	directory string
 }
 

@@ -40,5 +40,9 @@ func Decode[T Stored](data []byte) (T, error) {
 		return empty, err
 	}
 
+	if record, is := any(&stored.Data).(*Record); is {
+		record.migrate()
+	}
+
 	return stored.Data, nil
 }

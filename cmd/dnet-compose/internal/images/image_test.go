@@ -45,3 +45,11 @@ func TestFingerprintIsStable(t *testing.T) {
 		t.Errorf("the fingerprint is %s", got)
 	}
 }
+
+func TestChoiceOfAnImageWithoutLayersIsDropped(t *testing.T) {
+	stored, _ := Encode(Record{Choices: []Choice{{Version: Version{Image: new(Image).Fingerprint()}}, {Version: Version{Image: "other"}}}})
+
+	if record, err := Decode[Record](stored); err != nil || len(record.Choices) != 1 || record.Choices[0].Image != "other" {
+		t.Errorf("the record has the choices %v: %v", record.Choices, err)
+	}
+}

@@ -79,7 +79,8 @@ func findSurvivingImage(list []summary, inRepository, tagStays func(tag string) 
 	return newest.ID
 }
 
-// FindByFingerprint returns the host's complete images that have one of some fingerprints, whatever their tags.
+// FindByFingerprint returns the host's images that have one of some fingerprints, whatever their tags. It returns one that
+// lacks blobs, and may still run, only if the host has no complete copy.
 func (d Docker) FindByFingerprint(ctx context.Context, wanted []Fingerprint) ([]*Image, error) {
 	list, err := d.listImages(ctx, allRepositories)
 	if err != nil {
@@ -92,7 +93,9 @@ func (d Docker) FindByFingerprint(ctx context.Context, wanted []Fingerprint) ([]
 	}
 	found, err := d.InspectAll(ctx, ids)
 
-	return slices.DeleteFunc(found, func(image *Image) bool {
-		return image == nil || !image.isComplete() || !slices.Contains(wanted, image.Fingerprint())
+	found = slices.DeleteFunc(found, func(image *Image) bool { return image == nil || !slices.Contains(wanted, image.Fingerprint()) })
+
+	return slices.DeleteFunc(slices.Clone(found), func(image *Image) bool {
+		return !image.isComplete() && slices.ContainsFunc(found, func(other *Image) bool { return other.isComplete() && other.Same(image) })
 	}), err
 }

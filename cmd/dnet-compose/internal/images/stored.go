@@ -81,12 +81,24 @@ func newIndexFiles(root Descriptor) []storedFile {
 	}
 }
 
+// uncompressedLayer is the media type of a layer whose digest is its diff ID.
+const uncompressedLayer = "application/vnd.oci.image.layer.v1.tar"
+
+// newManifestFiles returns a new manifest for an image, and the files that lead to it.
+func newManifestFiles(config Descriptor, layers []Descriptor) []storedFile {
+	oci := manifest{SchemaVersion: 2, MediaType: "application/vnd.oci.image.manifest.v1+json", Config: config, Layers: layers}
+	text, _ := json.Marshal(oci) // it has only strings and numbers
+	root := newMemoryBlob(oci.MediaType, text)
+
+	return append([]storedFile{root}, newIndexFiles(root.Descriptor)...)
+}
+
 // errNotStored means that an image's files cannot be read one by one. Nothing has been written then.
 var errNotStored = errors.New("its files cannot be read from Docker's store")
 
 // writeStored writes the selected files of an image's archive from Docker's store.
-func (d Docker) writeStored(ctx context.Context, id string, selection Selection, archive *tar.Writer) error {
-	if d.Dial == nil || selection.isAll() { // a second attempt asks for all files, and must not depend on this code
+func (d Docker) writeStored(ctx context.Context, id string, selection Selection, packed *packer) error {
+	if d.Dial == nil || d.Export != nil { // with Export, this program is not the host's agent
 		return errNotStored
 	}
 
@@ -94,6 +106,9 @@ func (d Docker) writeStored(ctx context.Context, id string, selection Selection,
 	defer cancel()
 
 	files, err := d.listStoredFiles(ctx, id, selection)
+	if errors.Is(err, errLayerMissing) {
+		return err
+	}
 	if err != nil {
 		return errors.Join(errNotStored, err)
 	}
@@ -105,10 +120,7 @@ func (d Docker) writeStored(ctx context.Context, id string, selection Selection,
 		}
 		isWritten[file.name] = true
 
-		if err := archive.WriteHeader(&tar.Header{Name: file.name, Size: file.Size, Mode: 0o444}); err != nil {
-			return err
-		}
-		if err := file.copyTo(archive); err != nil {
+		if err := packed.addFile(&tar.Header{Name: file.name, Size: file.Size, Mode: 0o444}, file.copyTo); err != nil {
 			return err
 		}
 	}
@@ -122,6 +134,10 @@ func (d Docker) listStoredFiles(ctx context.Context, id string, selection Select
 	switch {
 	case err != nil || image == nil:
 		return nil, errors.Join(err, errors.New("no such image"))
+	case image.Descriptor != nil && !image.isComplete():
+		return d.listIncompleteFiles(ctx, image)
+	case selection.isAll(): // a second attempt asks for all files, and must not depend on this code
+		return nil, errors.ErrUnsupported
 	case image.Descriptor != nil:
 		return d.listContentFiles(ctx, image)
 	case image.isInClassicStore():

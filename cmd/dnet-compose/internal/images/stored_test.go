@@ -65,7 +65,7 @@ func (s *storedImage) newLayer(name string, size int) []byte {
 func newStoredImage(t *testing.T, baseSize int) *storedImage {
 	s := &storedImage{t: t, blobs: map[string][]byte{}}
 	s.base = s.newLayer("base", baseSize)
-	s.top = s.newLayer("top", 100_000)
+	s.top = s.newLayer("top\xff", 100_000) // a file name need not be UTF-8
 	s.image.RootFS.Layers = []string{digestOf(s.base), digestOf(s.top)}
 
 	return s
@@ -144,7 +144,7 @@ func (s *storedImage) request(_ context.Context, _, path string, _ io.Reader) (*
 	return replyWith(bytes.NewReader(text)), err
 }
 
-// ServeHTTP implements the method Read of containerd's content API.
+// ServeHTTP implements the methods Read and Info of containerd's content API.
 func (s *storedImage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	const headerSize, chunkSize = 5, 32 << 10
 
@@ -153,18 +153,26 @@ func (s *storedImage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	digest, _ := protowire.ConsumeString(request[headerSize+tagSize:])
 
 	blob, exists := s.blobs[digest]
-	if !exists || r.URL.Path != readMethod {
+	if !exists {
 		w.Header().Set("Grpc-Status", "5")
+		return
+	}
+	w.Header().Set(http.TrailerPrefix+"Grpc-Status", "0")
+
+	send := func(message []byte) {
+		_, _ = w.Write(append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...)) // the client notices a loss
+	}
+	if r.URL.Path == infoMethod {
+		info := protowire.AppendVarint(protowire.AppendTag(nil, sizeField, protowire.VarintType), uint64(len(blob)))
+		send(protowire.AppendBytes(protowire.AppendTag(nil, infoField, protowire.BytesType), info))
 		return
 	}
 
 	s.blobBytes.Add(int64(len(blob)))
 	for chunk := range slices.Chunk(blob, chunkSize) {
 		message := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), 7) // the offset
-		message = protowire.AppendBytes(protowire.AppendTag(message, dataField, protowire.BytesType), chunk)
-		_, _ = w.Write(append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...)) // the client notices a loss
+		send(protowire.AppendBytes(protowire.AppendTag(message, dataField, protowire.BytesType), chunk))
 	}
-	w.Header().Set(http.TrailerPrefix+"Grpc-Status", "0")
 }
 
 // upgradingListener answers the request for an upgrade on each connection. Like Docker 28, it refuses any other start.
@@ -305,6 +313,28 @@ func TestDamagedLayerIsNotExported(t *testing.T) {
 			t.Errorf("the second attempt ends with %v, after %d runs of docker save", err, s.saves)
 		}
 	})
+}
+
+func TestMissingBlobIsReplacedByTheUncompressedLayer(t *testing.T) {
+	s := newStoredImage(t, 1000)
+	config := fmt.Appendf(nil, `{"rootfs": {"diff_ids": [%q, %q]}}`, digestOf(s.base), digestOf(s.top))
+	compressedTop, missing := s.addBlob([]byte("compressed")), Descriptor{Digest: digestOf([]byte("not pulled"))}
+	s.addBlob(s.base)
+	s.image = Image{Descriptor: new(s.addManifest(manifest{Config: s.addBlob(config), Layers: []Descriptor{missing, compressedTop}}))}
+	s.image.Manifests = []Manifest{{ID: s.image.Descriptor.Digest, Kind: kindImage}}
+
+	files, err := s.export(Selection{})
+	s.check(err)
+	var entries []archiveEntry
+	s.check(json.Unmarshal(files[manifestFile], &entries))
+	if layers := entries[0].Layers; !bytes.Equal(files[layers[0]], s.base) || string(files[layers[1]]) != "compressed" {
+		t.Errorf("the archive has %d files, and describes %v", len(files), entries)
+	}
+
+	delete(s.blobs, digestOf(s.base))
+	if _, err := s.export(Selection{}); !errors.Is(err, errLayerMissing) {
+		t.Errorf("without any copy of a layer, the export ends with %v", err)
+	}
 }
 
 func TestUnexpectedStoreFallsBackToDockerSave(t *testing.T) {

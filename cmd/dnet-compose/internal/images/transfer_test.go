@@ -26,6 +26,15 @@ func imageWithLayers(layers ...string) *Image {
 
 func replyWith(body io.Reader) *http.Response { return &http.Response{Body: io.NopCloser(body)} }
 
+func copyFile(to *tar.Writer, header *tar.Header, contents io.Reader) error {
+	if err := to.WriteHeader(header); err != nil {
+		return err
+	}
+	_, err := io.Copy(to, contents)
+
+	return err
+}
+
 // containerdArchive returns an archive whose layers a, b and a again have the files A and B.
 func containerdArchive(t *testing.T) []byte {
 	var archive bytes.Buffer

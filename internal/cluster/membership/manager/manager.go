@@ -126,7 +126,7 @@ func New(o Options) *Manager {
 	return &Manager{
 		Options:       o,
 		clusterClient: client,
-		dir:           membership.Client{Directory: membership.In(o.DataDir), Network: o.Network},
+		dir:           membership.Client{Directory: membership.In(o.DataDir), Network: o.Network, Streams: new(membership.Streams)},
 		portRequests:  make(chan chan<- error),
 	}
 }
