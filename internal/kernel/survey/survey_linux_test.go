@@ -296,3 +296,27 @@ func TestFirewalldOnTheBus(t *testing.T) {
 		t.Error("the name is not seen")
 	}
 }
+
+// A named set is asked for single keys, and not dumped: an element that is added after the survey counts.
+func TestBlocklistIsNotDumped(t *testing.T) {
+	host := kerneltest.NewNamespace(t)
+	sh(t, host, `nft 'table inet bans {
+		set clients { type ipv4_addr; }
+		set ranges { type ipv4_addr; flags interval; elements = { 198.51.100.0/26, 198.51.100.64/26 }; }
+		set admitted { type ipv6_addr; flags interval; elements = { 2001:db8::/48 }; }
+		chain in { type filter hook input priority 0; ip saddr @clients drop; ip saddr @ranges drop; ip6 saddr != @admitted drop; }
+	}'`)
+	chain := take(t, survey.Options{HostNamespace: host}).Chains[0]
+	sh(t, host, `nft add element inet bans clients '{ 192.0.2.1 }'`)
+
+	for source, isBanned := range map[string]bool{
+		"192.0.2.1": true, "192.0.2.2": false, "2001:db8::1": false, "2001:db8:1::": true,
+		"198.51.99.255": false, "198.51.100.0": true, "198.51.100.64": true, "198.51.100.127": true, "198.51.100.128": false,
+	} {
+		address := netip.MustParseAddr(source)
+		verdict, _ := chain.Trace(survey.Packet{In: "eth0", IPv6: address.Is6(), Protocol: netstate.TCP, Port: 80, Local: true, Source: address})
+		if (verdict == survey.Dropped) != isBanned || verdict == survey.Undecided {
+			t.Errorf("a packet from %s gets the verdict %v", source, verdict)
+		}
+	}
+}
