@@ -58,12 +58,19 @@ func (o *owners) mark() (since func() map[string]bool) {
 	}
 }
 
-// touched reports whether a commit for any of the given owner tags is running, or has finished since owners.follow
-// started recording.
-func (o *owners) touched(names []string) bool {
+// finished returns the number of commits that have finished.
+func (o *owners) finished() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return slices.ContainsFunc(names, func(name string) bool { return o.ended[name] > 0 || o.count[name] > 0 })
+	return o.endings
+}
+
+// touched reports whether a commit with one of the owner tags is running, or has finished after an earlier result of
+// owners.finished. The caller must have called owners.follow before that.
+func (o *owners) touched(names []string, since int) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.ContainsFunc(names, func(name string) bool { return o.ended[name] > since || o.count[name] > 0 })
 }
 
 // add registers a running commit under the owner tags of its records and of the kernel state before and after it. Call the

@@ -64,7 +64,7 @@ func TestLinkRepairBacksOffWhileItsNetworkIsLocked(t *testing.T) {
 		m, host := newWatchedCore(t, slog.DiscardHandler)
 
 		const locked = 10 * time.Second
-		err := m.RepairWith(t.Context(), "web", func(*cnm.View, *cnm.Change) bool {
+		err := m.RepairWith(t.Context(), []string{"web"}, func(*cnm.View, *cnm.Change, *cnm.Network) bool {
 			m.host.Vanish("", "br-web")
 			host.notify([]string{""})
 			time.Sleep(locked)
@@ -165,4 +165,31 @@ func TestRepairObservesAfterTheFeaturesLocks(t *testing.T) {
 	if restored, _, failure := m.RestoreOwner(t.Context(), "network/web"); restored || errors.Join(err, failure) != nil {
 		t.Errorf("restored: %t, %v", restored, errors.Join(err, failure))
 	}
+}
+
+// A commit of many networks during a repair must not make the repair read the host once for each.
+func TestRepairSharesItsNewSnapshot(t *testing.T) {
+	faketime.Test(t, func(t *testing.T) {
+		m, host := newWatchedCore(t, slog.DiscardHandler)
+		names := []string{"a", "b", "c", "d", "e", "f"}
+		for _, name := range names {
+			if err := m.create(t, name); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		var before int64
+		var commitErr error
+		repair := &core.Repair{DryRun: true, Progress: func(done, _ int, _ string) {
+			if done == 1 {
+				commitErr = m.RepairWith(t.Context(), names, func(*cnm.View, *cnm.Change, *cnm.Network) bool { return true })
+				before = host.observations.Load()
+			}
+		}}
+		err := errors.Join(m.Repair(t.Context(), repair), commitErr)
+
+		if count := host.observations.Load() - before; err != nil || count != 1 {
+			t.Errorf("after the commit, the kernel was observed %d times, want once: %v", count, err)
+		}
+	})
 }

@@ -22,6 +22,8 @@ type machine struct {
 	host *Host
 	// watcher is the running daemon's.
 	watcher atomic.Pointer[func(owners []string)]
+	// observations counts the calls of Observe.
+	observations atomic.Int64
 
 	mu sync.Mutex // guards what follows
 	// tunnels caches the kernel's state; nil after a change.
@@ -56,6 +58,15 @@ func (p *process) check() error {
 	}
 	return nil
 }
+
+// Observe implements kernel.Host.
+func (m *machine) Observe(ctx context.Context, namespaces ...string) ([]netstate.Part, error) {
+	m.observations.Add(1)
+	return m.Fake.Observe(ctx, namespaces...)
+}
+
+// Observations returns how often the host's daemons have read its kernel's whole state.
+func (h *Host) Observations() int64 { return h.machine.Load().observations.Load() }
 
 // Apply implements kernel.Host.
 func (p *process) Apply(ctx context.Context, changes netstate.Changes) error {

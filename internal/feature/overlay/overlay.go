@@ -144,6 +144,7 @@ func (f *Feature) apply(ctx context.Context, ids []string) map[string]error {
 	// Install the forwarding entries of all networks before adding WireGuard peers. Other hosts treat this host as
 	// ready as soon as they can reach it.
 	versions, errs := make(map[string]cnm.Programmed), f.protect(ctx, ids)
+	f.beginTogether(ctx, slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return errs[id] != nil }))
 	for _, id := range ids {
 		n := f.Core.View().Network(id)
 		if n == nil || n.TunnelID == 0 {
@@ -180,40 +181,87 @@ func (f *Feature) refresh(ctx context.Context, id string) (err error) {
 	if n == nil || n.TunnelID == 0 {
 		return nil
 	}
-	pair, now := cnm.Pair[cnm.Forwarding]{}, time.Now()
-	edit := func(v *cnm.View, c *cnm.Change) bool {
-		pair = cnm.Pair[cnm.Forwarding]{Was: v.Forwarding(id), Is: f.next(v, n, now)}
-		c.Forwarding = append(c.Forwarding, pair)
-		return pair.Is != nil
+
+	var isKnown bool
+	switch {
+	case f.mayBegin(v, id):
+		err = f.begin(ctx, []string{id})
+		isKnown = v.Forwarding(id) != nil
+	case v.Elsewhere(id) != nil && v.Forwarding(id) != nil:
+		isKnown, err = f.update(ctx, n)
 	}
-	_, created := f.created.Load(id)
-	switch hosts := v.Cluster(); {
-	case v.Elsewhere(id) == nil:
-	case v.Forwarding(id) != nil:
-		_, err = f.Core.Do(ctx, core.Operation{
-			Locks: func(*cnm.View) []core.Lock { return []core.Lock{core.OfNetwork(n)} },
-			Edit: func(v *cnm.View) (*cnm.Change, error) {
-				if c := new(cnm.Change); v.Network(id) != nil && edit(v, c) && !same(pair.Was, pair.Is) {
-					return c, nil
-				}
-				return nil, nil
-			},
-		})
-	case created || hosts == nil || hosts.Live:
-		// Repair the kernel's forwarding entries only if the tunnel is new or the list of remote endpoints is up to
-		// date. A list from the on-disk cluster snapshot may be older than the entries that the previous process
-		// installed.
-		f.repairDuplicates(ctx, id) // before the hosts of the other holders are admitted
-		err = f.Core.RepairWith(ctx, id, edit)
-	}
+
 	if v.Forwarding(id) != nil {
 		f.repairDuplicates(ctx, id) // the record leaves out some remote containers, such as those of fenced hosts
 	}
-	if err == nil && pair.Is == nil && f.Core.View().Network(id) != nil {
+	if err == nil && !isKnown && f.Core.View().Network(id) != nil {
 		return errUnknown
 	}
-	if pair.Is != nil && slices.Contains(slices.Collect(maps.Values(pair.Is.Admitted)), now) {
-		time.AfterFunc(relayTime, func() { f.Changed(id) })
-	}
 	return err
+}
+
+// mayBegin reports whether a network lacks its first forwarding record, and can get it. That repairs the kernel's entries, so
+// the tunnel must be new, or the list of remote endpoints up to date. A list from the on-disk cluster snapshot may be older
+// than the entries that the previous process installed.
+func (f *Feature) mayBegin(v *cnm.View, id string) bool {
+	if n := v.Network(id); n == nil || n.TunnelID == 0 || v.Elsewhere(id) == nil || v.Forwarding(id) != nil {
+		return false
+	}
+
+	_, created := f.created.Load(id)
+	return created || v.Cluster() == nil || v.Cluster().Live
+}
+
+// beginTogether gives several networks their first forwarding records at once, because each repair reads the whole host. If
+// that fails, refresh tries each network alone, and reports its error.
+func (f *Feature) beginTogether(ctx context.Context, ids []string) {
+	v := f.Core.View()
+	if ids = slices.DeleteFunc(ids, func(id string) bool { return !f.mayBegin(v, id) }); len(ids) > 1 {
+		_ = f.begin(ctx, ids)
+	}
+}
+
+// begin commits the first forwarding records of networks, with a repair.
+func (f *Feature) begin(ctx context.Context, ids []string) error {
+	for _, id := range ids {
+		f.repairDuplicates(ctx, id) // before the hosts of the other holders are admitted
+	}
+
+	return f.Core.RepairWith(ctx, ids, func(v *cnm.View, c *cnm.Change, n *cnm.Network) bool {
+		pair := f.nextPair(v, n)
+		if pair.Is != nil {
+			c.Forwarding = append(c.Forwarding, pair)
+		}
+		return pair.Is != nil
+	})
+}
+
+// update commits the changes to a network's forwarding record. isKnown is false if the other hosts' records are not known.
+func (f *Feature) update(ctx context.Context, n *cnm.Network) (isKnown bool, err error) {
+	_, err = f.Core.Do(ctx, core.Operation{
+		Locks: func(*cnm.View) []core.Lock { return []core.Lock{core.OfNetwork(n)} },
+		Edit: func(v *cnm.View) (*cnm.Change, error) {
+			if v.Network(n.ID) == nil {
+				return nil, nil
+			}
+
+			pair := f.nextPair(v, n)
+			if isKnown = pair.Is != nil; !isKnown || same(pair.Was, pair.Is) {
+				return nil, nil
+			}
+			return &cnm.Change{Forwarding: []cnm.Pair[cnm.Forwarding]{pair}}, nil
+		},
+	})
+	return isKnown, err
+}
+
+// nextPair returns a network's forwarding record and its successor, which is nil while that cannot be known. If a host has
+// just begun its grace period, nextPair queues the update that ends it.
+func (f *Feature) nextPair(v *cnm.View, n *cnm.Network) cnm.Pair[cnm.Forwarding] {
+	now := time.Now()
+	pair := cnm.Pair[cnm.Forwarding]{Was: v.Forwarding(n.ID), Is: f.next(v, n, now)}
+	if pair.Is != nil && slices.Contains(slices.Collect(maps.Values(pair.Is.Admitted)), now) {
+		time.AfterFunc(relayTime, func() { f.Changed(n.ID) })
+	}
+	return pair
 }
