@@ -7,13 +7,30 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 )
 
-// EditNameClaims changes, on all hosts, which Compose projects have the names of a network's services.
-func (e Inside) EditNameClaims(ctx context.Context, n *Network, edit func(cnm.NameClaims) (cnm.NameClaims, error)) (err error) {
+// EditNames changes, on all hosts, which Compose projects have the names of a network's services. edit may replace the draft's
+// NameClaims and KeptNames. The entries of keep are then added; see [cnm.KeptName].
+func (e Inside) EditNames(ctx context.Context, n *Network, edit func(draft *Network) error, keep ...cnm.KeptName) (err error) {
 	defer e.begin("update network")(&err)
 	op := "update " + subject(core.OfNetwork(n))
 
 	if n.TunnelID == 0 || n.Dynamic || e.shared == nil {
 		return named(op, invalid("names: belong to projects only in an overlay network of the cluster"))
 	}
-	return named(op, e.agent.EditNameClaims(ctx, n.ID, edit))
+	return named(op, e.agent.EditNames(ctx, n.ID, func(draft *Network) error {
+		if err := edit(draft); err != nil {
+			return err
+		}
+		return e.agent.KeepNames(ctx, draft, keep)
+	}))
+}
+
+// SetHolds replaces a project's holds in a network, and returns once the hosts that are up know them; see [cnm.Hold].
+func (e Inside) SetHolds(ctx context.Context, n *Network, project string, holds cnm.Holds) (err error) {
+	defer e.begin("update network")(&err)
+	op := "update " + subject(core.OfNetwork(n))
+
+	if n.TunnelID == 0 || n.Dynamic || e.shared == nil {
+		return named(op, invalid("holds: are possible only in an overlay network of the cluster"))
+	}
+	return named(op, e.agent.SetHolds(ctx, n.ID, project, holds))
 }

@@ -54,6 +54,10 @@ type Network struct {
 	Superseded []Supersession `json:"superseded,omitempty"`
 	// Names lists the names of Compose services in an overlay network, sorted by name.
 	Names []NameClaim `json:"names,omitempty"`
+	// KeptNames lists the addresses that Compose services keep while they have no container.
+	KeptNames []KeptName `json:"keptNames,omitempty"`
+	// Holds lists the containers that are being replaced.
+	Holds []Hold `json:"holds,omitempty"`
 }
 
 // NameClaim lists the Compose projects that have a service of one name in a network.
@@ -74,6 +78,10 @@ type NamesUpdate struct {
 	Assign []string `json:"assign,omitempty"`
 	// Release lists names that it has claimed, and gives up.
 	Release []string `json:"release,omitempty"`
+	// Keep lists services whose names and addresses are kept. Their names are claimed too.
+	Keep []KeptName `json:"keep,omitempty"`
+	// Drop lists the names of services that keep their claims, but give up their addresses.
+	Drop []string `json:"drop,omitempty"`
 }
 
 // Supersession selects containers that run on a superseded copy of their data. They get no DNS name and no service traffic.

@@ -23,6 +23,7 @@ type Directory struct {
 	askingForDNSRR nameIndex
 	// linking holds the services whose reservations have links, keyed by the link's alias.
 	linking nameIndex
+	holds   Holds
 }
 
 type (
@@ -50,6 +51,11 @@ func (d Directory) ContainersCalled(name string) iter.Seq[*Named] {
 // ServicesCalled iterates over the services that have a name or alias in any letter case.
 func (d Directory) ServicesCalled(name string) iter.Seq[*Named] {
 	return d.servicesCalled.Get(strings.ToLower(name)).Values()
+}
+
+// ServicesLinkedAs iterates over the services whose reservations have a link with exactly this alias.
+func (d Directory) ServicesLinkedAs(alias string) iter.Seq[*Named] {
+	return d.linking.Get(alias).Values()
 }
 
 // IsService reports whether a service has exactly this name or alias.
@@ -188,6 +194,7 @@ func DirectoryOf(v *View, networkID string) Directory {
 		changes[id] = named(committed, networkID, id, is)
 	}
 	cache.Directory, cache.elsewhere = cache.with(changes), is
+	cache.holds = is.holds()
 	return cache.Directory
 }
 
@@ -245,7 +252,7 @@ func named(v *View, networkID, id string, remote *RemoteEndpoints) *Named {
 	one := &Named{
 		ID: id, Host: r.Node, Names: r.Names, Addresses: r.Addresses, Service: r.Service, ServiceOptions: r.ServiceOptions, Withheld: r.Withheld, Ended: r.Ended,
 		Down: !r.Service && remote.Down[r.Node], Lost: !r.Service && remote.Lost[r.Node], Listing: r.Listing, NotListening: r.NotListening,
-		Implied: r.Implied, Reservations: r.Reservations,
+		Implied: r.Implied, Reservations: r.Reservations, Starting: r.Labels[LabelRuntimeLabels] == LabelsPending,
 	}
 	if member := ProjectMemberOf(r.Labels, remote.NetworkName); !r.Service && member.Project != "" {
 		var publishedService string

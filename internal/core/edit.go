@@ -96,6 +96,8 @@ func (c *Core) TakePolicies(ctx context.Context, id string, read func(own *cnm.N
 			draft.HostAccess = stored.HostAccess
 			draft.Superseded = stored.Superseded
 			draft.NameClaims = stored.NameClaims
+			draft.KeptNames = stored.KeptNames
+			draft.Holds = stored.Holds
 			draft.PolicyRevision = stored.PolicyRevision
 			draft.PolicyHistory = stored.PolicyHistory
 		}

@@ -25,12 +25,12 @@ func (c *Core) SetSuperseded(ctx context.Context, id, owner string, own []cnm.Su
 	})
 }
 
-// EditNameClaims replaces Network.NameClaims with the result of edit on all hosts.
-func (c *Core) EditNameClaims(ctx context.Context, id string, edit func(cnm.NameClaims) (cnm.NameClaims, error)) error {
+// EditNames lets edit replace the fields NameClaims, KeptNames and Holds of a network, on all hosts.
+func (c *Core) EditNames(ctx context.Context, id string, edit func(draft *cnm.Network) error) error {
 	return c.setPolicies(ctx, id, false, func(draft *cnm.Network) error {
-		edited, err := edit(draft.NameClaims)
-		if err == nil && !edited.Equal(draft.NameClaims) {
-			draft.NameClaims = edited
+		before := *draft
+		err := edit(draft)
+		if !cnm.SamePolicies(&before, draft) {
 			draft.PolicyRevision++
 		}
 		return err

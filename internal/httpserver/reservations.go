@@ -3,6 +3,9 @@ package httpserver
 import (
 	"cmp"
 	"context"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
@@ -25,8 +28,12 @@ func reservationRoutes() []route {
 			in: body[httpapi.SupersededUpdate], status: 200, handle: (*Server).setSuperseded,
 		},
 		{
-			method: "POST", path: "/networks/{network}/names", summary: "claim, take over or release the names of a Compose project's services",
-			in: body[httpapi.NamesUpdate], status: 200, handle: (*Server).updateNames,
+			method: "POST", path: "/networks/{network}/names", summary: "claim, keep, take over or release the names of a Compose project's services",
+			in: body[httpapi.NamesUpdate], out: []httpapi.KeptName{}, status: 200, handle: (*Server).updateNames,
+		},
+		{
+			method: "POST", path: "/networks/{network}/holds", summary: "replace a Compose project's list of the containers for whose successors new connections wait",
+			in: body[httpapi.HoldsUpdate], status: 200, handle: (*Server).setHolds,
 		},
 	}
 }
@@ -74,18 +81,69 @@ func (s *Server) updateNames(r *request) (any, error) {
 		return nil, err
 	}
 
-	return nil, s.engine.EditNameClaims(r.Context(), n, func(claims cnm.NameClaims) (_ cnm.NameClaims, err error) {
+	var keep []cnm.KeptName
+	for _, entry := range in.Keep {
+		entry.Project = in.Project
+		keep = append(keep, cnm.KeptName(entry))
+	}
+
+	err = s.engine.EditNames(r.Context(), n, func(draft *engine.Network) (err error) {
 		apply := func(edit func(cnm.NameClaims, string, string) (cnm.NameClaims, error), names []string) {
 			for i := 0; i < len(names) && err == nil; i++ {
-				claims, err = edit(claims, in.Project, names[i])
+				draft.NameClaims, err = edit(draft.NameClaims, in.Project, names[i])
 			}
 		}
 
 		apply(cnm.NameClaims.Claim, in.Claim)
 		apply(cnm.NameClaims.Assign, in.Assign)
 		apply(cnm.NameClaims.Release, in.Release)
-		return claims, err
-	})
+		for _, name := range slices.Concat(in.Drop, in.Release) {
+			draft.KeptNames = draft.KeptNames.Without(in.Project, strings.ToLower(name))
+		}
+		return err
+	}, keep...)
+
+	kept := keptNamesView(cmp.Or(s.engine.View().Network(n.ID), n).KeptNames)
+	return slices.DeleteFunc(append([]httpapi.KeptName{}, kept...), func(entry httpapi.KeptName) bool { return entry.Project != in.Project }), err
+}
+
+func (s *Server) setHolds(r *request) (any, error) {
+	in := r.body.(*httpapi.HoldsUpdate)
+	n, err := s.network(r.Context(), r.PathValue("network"))
+	if err != nil {
+		return nil, err
+	}
+
+	const longest = cnm.LongestHold / 2 // the rest allows for hosts whose clocks are behind
+	if len(in.Holds) > 0 && !(in.Seconds > 0 && in.Seconds <= longest.Seconds()) {
+		return nil, invalid("seconds %g: want more than 0, and at most %g", in.Seconds, longest.Seconds())
+	}
+	until := time.Now().Add(time.Duration(in.Seconds * float64(time.Second))).UTC().Truncate(time.Millisecond)
+
+	var holds cnm.Holds
+	for _, h := range in.Holds {
+		holds = append(holds, cnm.Hold{
+			Container: h.Container, Endpoint: h.Endpoint, Holder: h.Holder, Ports: h.Ports, Published: h.Published, Hosts: h.Hosts, Until: until,
+		})
+	}
+	return nil, s.engine.SetHolds(r.Context(), n, in.Project, holds)
+}
+
+func keptNamesView(all cnm.KeptNames) (out []httpapi.KeptName) {
+	for _, entry := range all {
+		out = append(out, httpapi.KeptName(entry))
+	}
+	return out
+}
+
+func holdsView(all cnm.Holds) (out []httpapi.Hold) {
+	for _, h := range all {
+		out = append(out, httpapi.Hold{
+			Project: h.Project, Container: h.Container, Endpoint: h.Endpoint, Holder: h.Holder, Ports: h.Ports, Published: h.Published, Hosts: h.Hosts,
+			Until: h.Until,
+		})
+	}
+	return out
 }
 
 func reservationsView(all []cnm.Reservation) (out []httpapi.Reservation) {

@@ -34,6 +34,7 @@ func (s *Server) networkView(n *engine.Network, holders bool) httpapi.Network {
 	for _, claim := range n.NameClaims {
 		out.Names = append(out.Names, httpapi.NameClaim{Name: claim.Name, Projects: claim.Projects})
 	}
+	out.KeptNames, out.Holds = keptNamesView(n.KeptNames), holdsView(cnm.HoldsIn(s.engine.View(), n.ID))
 	for _, ep := range s.endpoints(n.ID) {
 		out.Endpoints = append(out.Endpoints, s.summary(ep))
 	}

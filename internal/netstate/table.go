@@ -9,7 +9,7 @@ import (
 )
 
 // Table is a rule set or configuration of a namespace that is written and compared as a whole: [Balancers], [Redirect],
-// [Listeners], [Mesh], [Gateway], [Ingress], [Floating], [Isolation] or [Encryption]. A table's String method returns a description
+// [Listeners], [Holds], [Mesh], [Gateway], [Ingress], [Floating], [Isolation] or [Encryption]. A table's String method returns a description
 // that is unique within the namespace.
 //
 // Diff never removes a table. A table disappears together with its namespace or link, or is overwritten with an empty
@@ -29,7 +29,8 @@ type Balancers struct {
 
 // BalancerGroup holds the VIPs and backends of a subset of the services in a [Balancers] table.
 type BalancerGroup struct {
-	// Backends maps each VIP to the addresses of its backends. A VIP with an empty list refuses TCP connections.
+	// Backends maps each VIP to the addresses of its backends. A VIP with an empty list refuses TCP connections. See
+	// also [HeldBackends].
 	Backends map[netip.Addr][]netip.Addr
 }
 

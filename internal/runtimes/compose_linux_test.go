@@ -115,7 +115,10 @@ func TestServiceFollowsTheOwnerOfItsName(t *testing.T) {
 		if ep := describe(); ep.Service != "web" {
 			t.Errorf("without an owner, the service is %q", ep.Service)
 		}
-		ok(c.T, h.EditNameClaims(ctx, shop, func(all cnm.NameClaims) (cnm.NameClaims, error) { return all.Claim("production", "web") }))
+		ok(c.T, h.EditNames(ctx, shop, func(draft *cnm.Network) (err error) {
+			draft.NameClaims, err = draft.NameClaims.Claim("production", "web")
+			return err
+		}))
 		if ep := describe(); ep.Service != "staging-web" || !slices.Contains(ep.MyAliases, "web") {
 			t.Errorf("beside the owner, the service is %q, and policies see the names %q", ep.Service, ep.MemberOf())
 		}

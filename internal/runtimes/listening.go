@@ -59,12 +59,15 @@ func listens(ctx context.Context, sb *cnm.Sandbox, ports []cnm.PortBinding) (onA
 	return onAnyPort, onAnyPort && len(ports) == 0
 }
 
-// checkListening sets d.NotListening if the container is a service backend without a health check, and has not opened its port yet. It
-// acts only on a container's first inspection.
+// checkListening sets d.NotListening if the container has not opened its port yet, and is a service backend without a health check,
+// or a successor for which connections wait. It acts only on a container's first inspection.
 func (f *follower) checkListening(ctx context.Context, sb *cnm.Sandbox, c container, d *description) {
 	inspectedBefore := sb.Runtime.ID != ""
 	hasHealthCheck := c.State.Health.Status != ""
-	if inspectedBefore || hasHealthCheck {
+	isSuccessor := slices.ContainsFunc(d.members, func(ep *cnm.Endpoint) bool {
+		return len(cnm.HoldsIn(f.Engine.View(), ep.NetworkID).Concerning(ep, sb)) > 0
+	})
+	if inspectedBefore || (hasHealthCheck && !isSuccessor) {
 		return
 	}
 
@@ -74,7 +77,7 @@ func (f *follower) checkListening(ctx context.Context, sb *cnm.Sandbox, c contai
 		withAliases := cnm.Endpoint{NetworkID: ep.NetworkID, Service: ep.Service, MyAliases: aliases}
 		return f.Engine.View().IsBackend(&withAliases)
 	}
-	if d.service.name == "" && !slices.ContainsFunc(d.members, isBackend) {
+	if d.service.name == "" && !isSuccessor && !slices.ContainsFunc(d.members, isBackend) {
 		return
 	}
 

@@ -246,6 +246,17 @@ func (h *Host) Reaches(to *Container) error {
 	return err
 }
 
+// AnswersARP reports whether this host's bridge answers ARP for a container's address, which needs a neighbour entry and a
+// forwarding entry. The container may be gone.
+func (h *Host) AnswersARP(of *Container) bool {
+	own := h.machine.Load().state()
+	tunnel := own.byVNI[of.Network.TunnelID]
+
+	mac := own.neighbors[netstate.Neighbor{Link: tunnel.Master, IP: of.Endpoint.IPv4.Addr()}]
+	_, isForwarded := own.forwards[netstate.Forward{Link: tunnel.Name, MAC: mac}]
+	return mac == of.Endpoint.MAC && isForwarded
+}
+
 // Admits reports whether this host's firewall accepts the frames of a VNI from another host, encrypted or not.
 func (h *Host) Admits(from *Host, vni int) bool {
 	own, theirs := h.machine.Load(), from.machine.Load()

@@ -41,7 +41,10 @@ func (s *holdSite) createOverlay(name string) *engine.Network {
 }
 
 func (s *holdSite) editClaims(edit func(cnm.NameClaims, string, string) (cnm.NameClaims, error), project, name string) {
-	must(s.Cluster, s.here.EditNameClaims(s.T.Context(), s.shop, func(all cnm.NameClaims) (cnm.NameClaims, error) { return edit(all, project, name) }))
+	must(s.Cluster, s.here.EditNames(s.T.Context(), s.shop, func(draft *cnm.Network) (err error) {
+		draft.NameClaims, err = edit(draft.NameClaims, project, name)
+		return err
+	}))
 	s.Advance(time.Second)
 }
 

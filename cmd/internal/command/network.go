@@ -50,10 +50,12 @@ func (a *app) networkUpdateCommand() *cobra.Command {
 		if name == "" || project == "" {
 			return invalid("--"+changes[0], assign+release, "want NAME=PROJECT, such as web=shop")
 		}
+		update := httpapi.NamesUpdate{Project: project, Release: []string{name}}
 		if assign != "" {
-			return c.UpdateNames(ctx, args[0], httpapi.NamesUpdate{Project: project, Assign: []string{name}})
+			update = httpapi.NamesUpdate{Project: project, Assign: []string{name}}
 		}
-		return c.UpdateNames(ctx, args[0], httpapi.NamesUpdate{Project: project, Release: []string{name}})
+		_, err := c.UpdateNames(ctx, args[0], update)
+		return err
 	})
 	return cmd
 }

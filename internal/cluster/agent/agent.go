@@ -80,8 +80,10 @@ type Agent struct {
 	claims  *ipam.Keeper
 	monitor *liveness.Monitor
 
-	learning sync.Mutex    // held while other hosts' state is copied into this host's in-memory records
-	adopting keylock.Mutex // held while a service is taken over from another host
+	learning sync.Mutex // held while other hosts' state is copied into this host's in-memory records
+	// holdTimers has, by network ID, the timer for the first hold to expire. learning guards it.
+	holdTimers map[string]*time.Timer
+	adopting   keylock.Mutex // held while a service is taken over from another host
 
 	// matched is closed once this host has first copied all networks from the store.
 	matched     chan struct{}

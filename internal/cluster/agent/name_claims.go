@@ -79,14 +79,13 @@ func (a *Agent) claimNames(ctx context.Context, networkID string) error {
 		return nil
 	}
 
-	err := a.EditNameClaims(ctx, networkID, func(claims cnm.NameClaims) (cnm.NameClaims, error) {
+	err := a.EditNames(ctx, networkID, func(draft *cnm.Network) (err error) {
 		for _, c := range claimants {
-			var err error
-			if claims, err = claims.Claim(c.project, c.name); err != nil && !errors.Is(err, cnm.Invalid) { // any text can be a label
-				return nil, err
+			if draft.NameClaims, err = draft.NameClaims.Claim(c.project, c.name); err != nil && !errors.Is(err, cnm.Invalid) { // any text can be a label
+				return err
 			}
 		}
-		return claims, nil
+		return nil
 	})
 	if errors.Is(err, cnm.Conflict) || (err != nil && a.Table.Failing()) {
 		return core.ErrPending
@@ -94,13 +93,13 @@ func (a *Agent) claimNames(ctx context.Context, networkID string) error {
 	return unlessDeleted(networkID, err)
 }
 
-// EditNameClaims replaces a network's claims on all hosts with the result of edit, which gets the latest ones. It tries again
-// if another host changes the network at the same time.
-func (a *Agent) EditNameClaims(ctx context.Context, networkID string, edit func(cnm.NameClaims) (cnm.NameClaims, error)) (err error) {
+// EditNames is like [core.Core.EditNames], but edit gets the latest record. It tries again if another host changes the network
+// at the same time.
+func (a *Agent) EditNames(ctx context.Context, networkID string, edit func(draft *cnm.Network) error) (err error) {
 	const attempts = 5
 	for range attempts {
 		if err = a.syncPolicies(ctx, networkID); err == nil {
-			err = a.core.EditNameClaims(ctx, networkID, edit)
+			err = a.core.EditNames(ctx, networkID, edit)
 		}
 		if !errors.Is(err, cnm.Conflict) {
 			break

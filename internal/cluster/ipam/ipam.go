@@ -352,16 +352,20 @@ func (k *Keeper) Discard(ctx context.Context) error {
 // store. The address is freed in the background once the other hosts have acknowledged its release.
 func (k *Keeper) ReleaseAddress(_ context.Context, poolID string, address netip.Addr) error {
 	at, rights, published := key{poolID, address.Unmap()}, "", false
+	var sharer string
 	if n := k.networkOf(poolID); n != nil {
 		if p := k.Table.Holder(n.ID, at.Address); p != nil && p.Node == k.Node {
 			rights, published = p.Rights, true
 		}
+		sharer = k.findSharer(n, at.Address)
 	}
 	k.mu.Lock()
 	c := k.claims[at]
 	switch {
 	case c == nil:
 		k.claims[at] = &claim{state: resting}
+	case sharer != "" && c.state == used:
+		c.endpoint = sharer
 	case c.lost:
 		delete(k.claims, at)
 	case c.state != used:

@@ -146,10 +146,12 @@ func isAuxiliary(n *cnm.Network, address netip.Addr) bool {
 // settleClaims rewrites each address claim that is out of date in the cluster store, and tries to free the released
 // addresses that were waiting for other hosts' acknowledgements.
 func (k *Keeper) settleClaims(ctx context.Context) error {
+	pools := k.sharedPools(ctx)
+
 	k.mu.Lock()
 	due := make(map[key]claim)
 	for at, c := range k.claims {
-		if c.acknowledged && c.hold.lasts() {
+		if c.acknowledged && isKept(pools[at.Pool], at, c) {
 			continue
 		}
 		if c.state == resting || c.lost || c.stored == nil || *c.stored != (shared.Idle{Spare: c.state == spare}) {
@@ -160,7 +162,7 @@ func (k *Keeper) settleClaims(ctx context.Context) error {
 	if len(due) == 0 {
 		return nil
 	}
-	pools := k.sharedPools(ctx)
+	pools = k.sharedPools(ctx) // a due claim may be newer than the first list
 	var errs []error
 	pending := false
 	for at, c := range due {
@@ -189,7 +191,7 @@ func (k *Keeper) settleClaims(ctx context.Context) error {
 	return core.ErrPending
 }
 
-// rest frees a released address once all hosts have acknowledged that its endpoint is gone, and its hold has ended.
+// rest frees a released address once all hosts have acknowledged that its endpoint is gone, and no name keeps it.
 // Until then, it marks the address in the cluster store as resting (unused, but not yet reusable). The mark lets a host
 // that needs the address find it.
 func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim) error {
@@ -219,7 +221,7 @@ func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim) erro
 			return core.ErrPending
 		case len(unaware) > 0:
 			polls = true
-		case !c.hold.lasts(), k.Table.Holder(n.ID, at.Address) != nil: // after a restore, another endpoint can have it too
+		case !isKept(n, at, &c), k.Table.Holder(n.ID, at.Address) != nil: // after a restore, another endpoint can have it too
 			return k.update(ctx, at, c, nil)
 		}
 	}

@@ -227,7 +227,7 @@ func (w *walk) tracePath(ctx context.Context, o diag.Options, testFromOutside bo
 	w.hostID = e.ID()
 
 	// Each of these returns false if it has ended the trace.
-	if w.checkAccessSandbox() && w.translateIfVIP(e) && w.containers().checkSender(ctx) {
+	if w.checkAccessSandbox() && w.checkHolds(e.View()) && w.translateIfVIP(e) && w.containers().checkSender(ctx) {
 		w.sendPacket()
 	}
 

@@ -2,6 +2,7 @@ package dns
 
 import (
 	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -27,6 +28,8 @@ type networkNames struct {
 	updating sync.Mutex // guards directory, and serializes updates
 	// directory is the version that the tables have.
 	directory cnm.Directory
+	// kept holds the records that the table idle has for the network's kept names.
+	kept resolver.Zone
 }
 
 // tables holds a network's records, and what they take from the network's own record.
@@ -35,8 +38,8 @@ type tables struct {
 	prefixes []netip.Prefix
 	// inside is served to containers. outside is for clients that cannot reach VIPs: in it, services resolve to their backends.
 	inside, outside *resolver.Names
-	// idle has the VIPs of the services that only a reservation keeps. It is searched after all of a container's networks, so
-	// that such a service never hides a running container on another network.
+	// idle has the names that outlast their containers. It is searched after all of a container's networks, so that such a
+	// name never hides a running container on another network.
 	idle *resolver.Names
 }
 
@@ -83,7 +86,7 @@ func (f *Feature) update(n *networkNames) {
 	}
 	t := n.tables.Load()
 	if t == nil || t.name != fresh.name || !slices.Equal(t.prefixes, fresh.prefixes) {
-		t, n.directory = fresh, cnm.Directory{}
+		t, n.directory, n.kept = fresh, cnm.Directory{}, resolver.Zone{}
 		t.inside = resolver.OfNetwork(resolver.NewNames(nil, nil, t.prefixes), t.name)
 		t.outside = resolver.OfNetwork(resolver.NewNames(nil, nil, t.prefixes), t.name)
 		t.idle = resolver.NewNames(nil, nil, nil)
@@ -96,6 +99,10 @@ func (f *Feature) update(n *networkNames) {
 		resolver.Update(t.inside, horizon{was, t.name, false}.zone(ids), horizon{is, t.name, false}.zone(ids))
 		resolver.Update(t.outside, horizon{was, t.name, true}.zone(ids), horizon{is, t.name, true}.zone(ids))
 		resolver.Update(t.idle, idleZone(was.Directory, t.name, ids), idleZone(is.Directory, t.name, ids))
+		if kept := keptZone(is.Directory, rec); !reflect.DeepEqual(kept, n.kept) {
+			resolver.Update(t.idle, n.kept, kept)
+			n.kept = kept
+		}
 		n.directory = is.Directory
 	}
 	n.docker.Store(new(sync.OnceValue(func() *resolver.Names { return dockerNames(v, n.id) })))
@@ -147,6 +154,9 @@ func affected(was, is ranking, network string) []string {
 		}
 	}
 	for name := range names {
+		for service := range is.ServicesLinkedAs(name) {
+			ids[service.ID] = true
+		}
 		for service := range is.ServicesCalled(name) {
 			if was.ResolvesToBackends(service) != is.ResolvesToBackends(service) {
 				ids[service.ID] = true
@@ -216,11 +226,7 @@ func (h horizon) zone(ids []string) (out resolver.Zone) {
 	for _, id := range ids {
 		if one := h.Get(id); one != nil {
 			links := cnm.LinksOf(h.Directory, one)
-			names := slices.DeleteFunc(h.names(one), func(name string) bool {
-				return links[name] != nil || (name != one.Names[0] && cnm.IsFormerLink(h.Directory, one, name))
-			})
-
-			out.Records = append(out.Records, namesFor(h.network, names, one.Addresses)...)
+			out.Records = append(out.Records, namesFor(h.network, h.withoutLinks(one, links), one.Addresses)...)
 			out.Records = append(out.Records, h.links(one, links)...)
 			out.Records = append(out.Records, h.blanks(one)...)
 			out.Services = append(out.Services, h.ports(one)...)
@@ -259,13 +265,15 @@ func (h horizon) names(one *cnm.Named) (out []string) {
 	return slices.Compact(out)
 }
 
-// blanks returns records without addresses for the names of a container that has exited, or runs on superseded data. If the
-// names were unknown, queries would be forwarded to Docker's server, which still knows that container.
-func (h horizon) blanks(one *cnm.Named) (out []resolver.Record) {
-	for _, name := range append(cnm.SupersededNames(one), cnm.NamesWithheldFor(one, cnm.BackendExited)...) {
-		out = append(out, resolver.Record{Name: name}, resolver.Record{Name: name + "." + h.network})
+// blanks returns records without addresses for the names of a container that runs on superseded data, or has exited. If the
+// names were unknown, queries would be forwarded to Docker's server, which still knows that container. Containers find the
+// names of an exited one in the table idle, beside the addresses that are kept for them.
+func (h horizon) blanks(one *cnm.Named) []resolver.Record {
+	names := cnm.SupersededNames(one)
+	if h.outside {
+		names = append(names, cnm.NamesWithheldFor(one, cnm.BackendExited)...)
 	}
-	return out
+	return blankNames(h.network, names)
 }
 
 // standsIn reports whether a name resolves to a backend that is not ready. That is so if the backend asks for DNS round robin, and

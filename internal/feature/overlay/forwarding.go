@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -112,4 +113,27 @@ func overlaps(was, is *cnm.Forwarding) bool {
 		}
 	}
 	return false
+}
+
+// findVacant returns the held addresses that no container has, with their MAC addresses. Without an answer to ARP, a client
+// would give up after three seconds.
+func findVacant(v *cnm.View, n *cnm.Network, f *cnm.Forwarding) map[netip.Addr]netstate.MAC {
+	vacant := make(map[netip.Addr]netstate.MAC)
+
+	for _, h := range f.Source.Holds {
+		isLocal := slices.ContainsFunc(v.EndpointsOf(n.ID), func(ep *cnm.Endpoint) bool {
+			hasAddress := func(address netip.Addr) bool { return slices.Contains(h.Addresses, address) }
+			return ep.SandboxID != "" && (ep.MAC == h.MAC || slices.ContainsFunc(cnm.Addresses(ep), hasAddress))
+		})
+		if isLocal || h.MAC.IsZero() || f.ByMAC.Get(h.MAC) > 0 {
+			continue
+		}
+
+		for _, address := range h.Addresses {
+			if f.ByAddress.Get(address) == 0 && cnm.PoolOf(n, address).ID != "" {
+				vacant[address] = h.MAC
+			}
+		}
+	}
+	return vacant
 }

@@ -103,6 +103,11 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	for _, id := range c.Learned() {
 		f.Changed(id)
 	}
+	for _, p := range c.Endpoints {
+		if id := cmp.Or(p.Is, p.Was).NetworkID; (cnm.Joins(p) || cnm.Leaves(p)) && len(cnm.HoldsIn(v, id)) > 0 {
+			f.Changed(id) // a held address may have become vacant, or occupied
+		}
+	}
 	for _, p := range c.Networks {
 		switch {
 		case p.Is == nil:

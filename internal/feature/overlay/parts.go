@@ -79,6 +79,13 @@ func (f *Feature) entries(v *cnm.View, n *cnm.Network, forwarding *cnm.Forwardin
 			part.Neighbors = append(part.Neighbors, netstate.Neighbor{Link: bridge, IP: address, MAC: p.MAC})
 		}
 	}
+	for address, mac := range forwarding.Vacant { // the tunnel drops frames for the unspecified address
+		forward := netstate.Forward{Link: tunnel, MAC: mac, Host: netstate.Unspecified(forwarding.Local)}
+		if !slices.Contains(part.Forwards, forward) {
+			part.Forwards = append(part.Forwards, forward)
+		}
+		part.Neighbors = append(part.Neighbors, netstate.Neighbor{Link: bridge, IP: address, MAC: mac})
+	}
 	if f.Drivers.PlanOf(n).Multicast {
 		for host := range forwarding.Hosts {
 			part.Forwards = append(part.Forwards, netstate.Forward{Link: tunnel, Host: host})
@@ -134,6 +141,7 @@ func (f *Feature) next(v *cnm.View, n *cnm.Network, now time.Time) *cnm.Forwardi
 	if out.Endpoints.Len() > 0 && hosts != nil && hosts.Nodes == nil {
 		return nil
 	}
+	out.Vacant = findVacant(v, n, out)
 	for host := range out.Hosts {
 		out.Admitted[host] = time.Time{}
 	}
@@ -171,5 +179,5 @@ func isStranger(hosts *cnm.Cluster, address netip.Addr) bool {
 
 // same reports whether two forwarding records yield the same kernel entries, so that no commit is needed.
 func same(was, is *cnm.Forwarding) bool {
-	return was != nil && len(is.Altered) == 0 && maps.Equal(was.Admitted, is.Admitted)
+	return was != nil && len(is.Altered) == 0 && maps.Equal(was.Admitted, is.Admitted) && maps.Equal(was.Vacant, is.Vacant)
 }

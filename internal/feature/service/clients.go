@@ -205,14 +205,14 @@ func (f *Feature) describe(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, ow
 	for _, g := range groups {
 		switch {
 		case !g.sticky() && (!g.hasSpread() || replica.Service == ""):
-			out.Groups = append(out.Groups, g.shared)
+			out.Groups = append(out.Groups, withoutOwn(g.shared, own))
 			continue
 		case c.copies[g] != nil && replica.Equal(c.replica):
 			copies[g] = c.copies[g]
 		default:
 			copies[g] = g.of(own, replica, before)
 		}
-		out.Groups = append(out.Groups, copies[g])
+		out.Groups = append(out.Groups, withoutOwn(copies[g], own))
 	}
 
 	c.copies, c.replica, c.wasSticky = copies, replica, isSticky

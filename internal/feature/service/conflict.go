@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
@@ -42,12 +43,20 @@ func sharedVIP(v *cnm.View, service *cnm.Endpoint) netip.Addr {
 	d := cnm.DirectoryOf(v, service.NetworkID)
 	for _, vip := range cnm.Addresses(service) {
 		for other := range d.At(vip) {
-			if other.ID != service.ID && !other.Ended && d.Get(service.ID) != nil {
+			if own := d.Get(service.ID); own != nil && other.ID != service.ID && !other.Ended && !lendsAddress(v, service, own, other) {
 				return vip
 			}
 		}
 	}
 	return netip.Addr{}
+}
+
+// lendsAddress reports whether a container had the name's address before that became the service's first VIP; see [cnm.KeptName].
+func lendsAddress(v *cnm.View, service *cnm.Endpoint, own, container *cnm.Named) bool {
+	isBackend, _ := own.ServedBy(*container)
+	n := v.Network(service.NetworkID)
+
+	return isBackend && n != nil && slices.ContainsFunc(container.Addresses, n.KeptNames.Has)
 }
 
 // recreate deletes an implied service and creates it again, which allocates a new VIP.

@@ -9,6 +9,8 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // The base chains of a [Balance] table, for locally generated and for forwarded packets.
@@ -63,6 +65,8 @@ func balanceElements(targets map[netip.Addr][]netip.Addr) setElements {
 		for vip, backends := range targets {
 			switch {
 			case vip.Is6() != (f.suffix == ipv6):
+			case netstate.AreHeld(backends): // a dropped SYN leaves no conntrack entry, so the next one is balanced anew
+				counts.lead(expr.VerdictDrop, "", vip.AsSlice())
 			case len(backends) == 1:
 				single.put(backends[0].AsSlice(), vip.AsSlice())
 			default:

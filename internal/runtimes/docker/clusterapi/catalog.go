@@ -46,6 +46,8 @@ type Catalog struct {
 	// hosts holds the names of the hosts whose containers are shown, by ID. This host's ID is empty.
 	hosts    map[string]string
 	replicas replicas
+	// replaced holds the containers that are shown only because of a hold.
+	replaced map[key]*container
 	index
 }
 
@@ -65,6 +67,7 @@ type key struct{ host, id string }
 // New returns an empty catalog.
 func New(o Options) *Catalog {
 	c := &Catalog{options: o, changed: make(chan struct{}, 1), events: journal.New[event](remembered, noEvent+1), index: newIndex(), replicas: newReplicas()}
+	c.replaced = make(map[key]*container)
 	c.current.Store(&snapshot{lastEvent: noEvent})
 	return c
 }
@@ -109,6 +112,7 @@ func (c *Catalog) update(v *cnm.View, hostName string) {
 		changed[k] = c.describe(k)
 	}
 	c.replicas.apply(changed)
+	c.keepReplaced(v, &next, changed)
 	for k, is := range changed {
 		was := next.containers.Get(k)
 		if was == is {
