@@ -49,7 +49,7 @@ func TestTwoHostsToOneAndBack(t *testing.T) {
 	p.place("host1 app", "host2")
 	p.run("dnet compose up")
 	p.place("host1 app", "host2 app")
-	p.run("dnet compose up", "becomes load-balanced", "its ports on host1 are closed for a moment", "step 1 of 2\nhost2: up app")
+	p.run("dnet compose up", "step 1 of 2\nhost2: up app")
 	p.serves(first.Address(), appPort, "1 1")
 	p.run("dnet compose restart proxy")
 	p.serves(first.Address(), proxyPort, "1 1")

@@ -59,3 +59,19 @@ func FuzzParseSocketTable(f *testing.F) {
 		}
 	})
 }
+
+func TestCountConnections(t *testing.T) {
+	table := &fstest.MapFile{Data: []byte(`  sl  local_address rem_address   st
+ 0: 00000000:0050 00000000:0000 0A
+ 1: 0A00000A:0050 0A01010A:9C40 01
+ 2: 0A00000A:0050 0A01010A:9C41 03
+ 3: 0A00000A:0050 0A01010A:9C42 06
+ 4: 0A00000A:0050 0A00000A:9C43 01
+ 5: 7F00007F:0050 7F01017F:9C44 01
+ 6: 0A00000A:9C45 0A01010A:0050 01
+`)}
+
+	if got := countConnections(fstest.MapFS{"tcp": table}, []uint16{80}); got != 2 {
+		t.Errorf("%d connections of other namespaces are open, want 2", got)
+	}
+}

@@ -72,6 +72,19 @@ func (a *fakeAgent) Survey(_ context.Context, paths []string) (agent.Facts, erro
 	return out, nil
 }
 
+func (a *fakeAgent) CountConnections(ctx context.Context, q agent.ConnectionQuery) (count int, _ error) {
+	err := a.site.step(ctx, false, func() error {
+		for _, c := range a.host.containers {
+			if state, _ := c.state(); state.Pid == q.PID && time.Since(c.marked) < a.site.clients.requestTime {
+				count++
+			}
+		}
+		return nil
+	})
+
+	return count, err
+}
+
 func (a *fakeAgent) ListListeningPorts(ctx context.Context, pid int) (ports []agent.Port, _ error) {
 	err := a.site.step(ctx, false, func() error {
 		for _, c := range a.host.containers {

@@ -342,6 +342,7 @@ func (s *fakeSite) serveContainer(h *fakeHost, r *http.Request, path string) (st
 		}
 		if state.Status == "running" {
 			s.note("%s stops %s", h.name, c.service())
+			s.names.noteStop(h, c)
 		}
 		if verb == "stop" && c.stopTime > 0 && state.Status == "running" {
 			s.stopSlowly(h, c)

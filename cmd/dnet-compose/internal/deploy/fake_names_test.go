@@ -2,13 +2,17 @@ package deploy
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/test/deploy/story"
 )
 
 // fakeNames is what the daemons know about reservations and superseded data.
@@ -16,6 +20,13 @@ type fakeNames struct {
 	// reservations has those of each service, by NAME.NETWORK. superseded has the list of each network.
 	reservations map[string][]httpapi.Reservation
 	superseded   map[string][]httpapi.Supersession
+	// kept and holds have the lists of each network. The project owns the names that it keeps.
+	kept  map[string][]httpapi.KeptName
+	holds map[string][]httpapi.Hold
+	// losesAddresses makes new containers miss the addresses that are kept for them.
+	losesAddresses bool
+	// stoppedHeld lists the services whose containers were held when they got their stop signals, as HOST/SERVICE.
+	stoppedHeld []string
 }
 
 // serveNames answers a request to a host's dnet. The status is 0 if serveDaemon has to.
@@ -35,6 +46,19 @@ func (s *fakeSite) serveNames(h *fakeHost, r *http.Request, body []byte) (status
 		return 200, s.listReserved()
 	case "DELETE networks":
 		delete(names.superseded, name)
+		delete(names.kept, name)
+	case "POST networks names":
+		var in httpapi.NamesUpdate
+		s.must(json.Unmarshal(body, &in))
+		return 200, s.updateNames(name, in)
+	case "POST networks holds":
+		var in httpapi.HoldsUpdate
+		s.must(json.Unmarshal(body, &in))
+		for i := range in.Holds {
+			in.Holds[i].Project, in.Holds[i].Until = in.Project, time.Now().Add(time.Duration(in.Seconds)*time.Second)
+		}
+		names.holds[name] = in.Holds
+		return 200, nil
 	case "DELETE balanced-services":
 		s.note("service %s is deleted", name)
 		delete(names.reservations, name)
@@ -90,7 +114,12 @@ func (s *fakeSite) listOverlays() (out []httpapi.Network) {
 	delete(exists, "")
 
 	for name := range exists {
-		out = append(out, httpapi.Network{ID: name, Name: name, Superseded: s.names.superseded[name]})
+		n := httpapi.Network{ID: name, Name: name, Superseded: s.names.superseded[name], KeptNames: s.names.kept[name], Holds: s.names.listHolds(name)}
+		for _, entry := range n.KeptNames {
+			n.Names = append(n.Names, httpapi.NameClaim{Name: entry.Names[0], Projects: []string{entry.Project}})
+		}
+		slices.SortFunc(n.Names, func(a, b httpapi.NameClaim) int { return strings.Compare(a.Name, b.Name) })
+		out = append(out, n)
 	}
 	return out
 }
@@ -139,4 +168,57 @@ func (n *fakeNames) describeSuperseded() string {
 	slices.Sort(words)
 
 	return strings.Join(words, " ")
+}
+
+// updateNames keeps and drops names. Like the daemon, it prefers the address of a running container.
+func (s *fakeSite) updateNames(network string, in httpapi.NamesUpdate) []httpapi.KeptName {
+	kept := slices.DeleteFunc(slices.Clone(s.names.kept[network]), func(entry httpapi.KeptName) bool {
+		return entry.Project == in.Project && slices.Contains(slices.Concat(in.Drop, in.Release), entry.Names[0])
+	})
+
+	for _, entry := range in.Keep {
+		entry.Project = in.Project
+		isSame := func(other httpapi.KeptName) bool {
+			return other.Project == in.Project && other.Names[0] == entry.Names[0]
+		}
+
+		entry.Addresses = []netip.Addr{netip.AddrFrom4([4]byte{10, 1, 0, byte(len(kept) + 1)})}
+		if i := slices.IndexFunc(kept, isSame); i >= 0 {
+			entry.Addresses = kept[i].Addresses
+		}
+		for _, h := range s.hosts {
+			for _, c := range h.containers {
+				if address := c.NetworkSettings.Networks[network].IPAddress; !h.off && c.service() == entry.Names[0] && c.listens() && address != "" {
+					entry.Addresses = []netip.Addr{netip.MustParseAddr(address)}
+				}
+			}
+		}
+		kept = append(slices.DeleteFunc(kept, isSame), entry)
+	}
+
+	s.names.kept[network] = kept
+	return kept
+}
+
+// chooseAddress returns the address of a service's new container.
+func (s *fakeSite) chooseAddress(network, service string, serial int) string {
+	for _, entry := range s.names.kept[network] {
+		if entry.Names[0] == service && entry.Service == "" && !s.names.losesAddresses {
+			return entry.Addresses[0].String()
+		}
+	}
+
+	return fmt.Sprintf("10.0.%d.%d", serial/256, serial%256)
+}
+
+// listHolds returns the holds of a network that have not expired.
+func (n *fakeNames) listHolds(network string) []httpapi.Hold {
+	return slices.DeleteFunc(slices.Clone(n.holds[network]), func(h httpapi.Hold) bool { return !h.Until.After(time.Now()) })
+}
+
+// noteStop records whether a container that gets its stop signal is held.
+func (n *fakeNames) noteStop(h *fakeHost, c *fakeContainer) {
+	if slices.ContainsFunc(n.listHolds(story.Name+"_default"), func(hold httpapi.Hold) bool { return hold.Endpoint == c.ID }) {
+		n.stoppedHeld = append(n.stoppedHeld, h.name+"/"+c.service())
+	}
 }

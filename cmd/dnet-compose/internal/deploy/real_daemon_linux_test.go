@@ -149,6 +149,9 @@ func askRealDaemon(t *testing.T) (fields filledFields) {
 		attachBackend(t, there, n, "web")
 		c.Advance(time.Second)
 
+		keep := []httpapi.KeptName{{Names: []string{"web"}, Holder: "app-web", Service: "web"}}
+		fixture.Must[[]httpapi.KeptName](t)(daemon.UpdateNames(ctx, n.Name, httpapi.NamesUpdate{Project: "app", Keep: keep}))
+
 		const owner = "compose.app"
 		policy := httpapi.DeclaredPolicy{From: []string{"app=web"}, Labels: map[string]string{project.LabelHash: "1"}}
 		declared := httpapi.DeclaredNetwork{External: true, Policies: map[string]httpapi.DeclaredPolicy{"db": policy}}

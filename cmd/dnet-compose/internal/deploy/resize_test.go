@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
@@ -48,7 +49,7 @@ func TestServiceKeepsItsVIPOnOneHost(t *testing.T) {
 		s.publishes("host3", "web 82:80/tcp")
 
 		s.place(withPort("82"), "host1 web;host2;host3")
-		s.succeeds("up", `service "web" is down while it moves from host3 to host1`)
+		s.succeeds("up", `service "web" has no container while it moves from host3 to host1`)
 		s.cycled("host3 stops web; host1 starts web")
 		s.publishes("host1", "web 82:80/tcp")
 
@@ -75,8 +76,6 @@ func TestKeptVIPOpensNoFurtherPort(t *testing.T) {
 }
 
 func TestSecondHostStartsFirst(t *testing.T) {
-	const warning = `service "web" becomes load-balanced, which replaces its container on host1`
-
 	withSite(t, func(s *fakeSite) {
 		s.place(withPort("80"), "host1;host2")
 		s.releaseImages("1")
@@ -84,11 +83,15 @@ func TestSecondHostStartsFirst(t *testing.T) {
 		s.place(withPort("80"), replicas)
 		for _, content := range []string{story.Bad, story.Bad, crashesLate, crashesLate} { // a repetition keeps the order
 			s.Image("host1", "app", content)
-			s.fails("up", warning, "unchanged: host1")
+			s.fails("up", "unchanged: host1")
 		}
 
 		s.Image("host1", "app", "1")
-		s.succeeds("up", warning)
+		s.names.stoppedHeld = nil
+		s.succeeds("up")
+		if !slices.Contains(s.names.stoppedHeld, "host1/web") {
+			t.Error("the port was not held while it passed to the VIP")
+		}
 		s.cycled("host2 stops web; host2 starts web; host1 stops web; host1 starts web")
 
 		s.place(withPort("80"), "host1 web;host2")

@@ -282,6 +282,7 @@ func (f *Fleet) KeepLogins() {
 
 // Close ends all connections, and so releases the project's locks.
 func (f *Fleet) Close() {
+	f.EndHolds()
 	ForEachHost(f.opened, func(_ int, h *Host) error {
 		h.close()
 		return nil

@@ -1,11 +1,16 @@
 package override
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/types"
+
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // This file says which names the project's services have on its overlays. Another project may own such a name there.
@@ -14,7 +19,7 @@ import (
 func (o *Set) ListNames(services []string, key string) (names []string) {
 	for _, name := range services {
 		s := o.project.Services[name]
-		if project.IsOnNetwork(s, key) && s.GetScale() > 0 && !o.project.IsProvider(name) {
+		if o.HasContainersOn(s, key) {
 			names = append(names, strings.ToLower(name), strings.ToLower(o.findLabelledBalancerOn(name, key)))
 		}
 	}
@@ -22,23 +27,45 @@ func (o *Set) ListNames(services []string, key string) (names []string) {
 	return lists.SortUnique(lists.Filter(names, func(name string) bool { return name != "" }))
 }
 
-// NameOn returns the name under which all clients on an overlay reach one of the project's services or dnet services.
-func (o *Set) NameOn(network, name string) string {
-	return o.cluster.NameClaims(network).NameFor(o.project.Name, name)
+// HasContainersOn reports whether a service has containers on one of the project's overlays.
+func (o *Set) HasContainersOn(s types.ServiceConfig, key string) bool {
+	return o.Overlays[key] != "" && project.IsOnNetwork(s, key) && s.GetScale() > 0 && !o.project.IsProvider(s.Name)
 }
 
-// HasNamesakes reports whether another project has the name of one of the project's services, on any of its overlays.
-func (o *Set) HasNamesakes() bool {
-	isOther := func(name string) bool { return name != o.project.Name }
+// DescribeKeptName returns the entry that keeps a service's names on one of its overlays. It has addresses only if they are fixed.
+func (o *Set) DescribeKeptName(s types.ServiceConfig, key string) httpapi.KeptName {
+	attachment := project.AttachmentOf(s, key)
+	entry := httpapi.KeptName{Project: o.project.Name, Holder: o.HolderOf(s, key), Names: []string{strings.ToLower(s.Name)}}
 
-	for _, network := range o.Overlays {
-		claims := o.cluster.NameClaims(network)
-		if slices.ContainsFunc(o.project.All(), func(service string) bool { return slices.ContainsFunc(claims.Of(service).Projects, isOther) }) {
-			return true
+	others := slices.Concat(o.listSharedNames(s, key), o.findLinkAliases(s.Name, key), attachment.Aliases)
+	if s.ContainerName == "" && s.GetScale() == 1 && !o.project.Replicated(s.Name) {
+		others = append(others, o.project.Name+"-"+s.Name+"-1")
+	}
+	for _, name := range others {
+		if cnm.CheckHostName(name) == nil && len(entry.Names) < cnm.MaxNamesOfService {
+			lists.AddOnce(&entry.Names, strings.ToLower(name))
 		}
 	}
 
-	return false
+	// A dnet service with another name leaves the Compose service's name to the containers.
+	if balancer := o.FindBalancerOn(s.Name, key); balancer == o.NameOn(o.Overlays[key], s.Name) {
+		entry.Service = balancer
+		return entry
+	}
+
+	for _, text := range append(o.project.FixedAddresses(s, key), strings.Split(attachment.DriverOpts["ip"], ",")...) {
+		address, err := netip.ParseAddr(strings.TrimSpace(text))
+		if err == nil && !slices.ContainsFunc(entry.Addresses, func(other netip.Addr) bool { return other.Is4() == address.Is4() }) {
+			entry.Addresses = append(entry.Addresses, address)
+		}
+	}
+
+	return entry
+}
+
+// NameOn returns the name under which all clients on an overlay reach one of the project's services or dnet services.
+func (o *Set) NameOn(network, name string) string {
+	return o.cluster.NameClaims(network).NameFor(o.project.Name, name)
 }
 
 // namesBalancer reports whether a value of the label "dnet.service" makes one of the project's containers a backend of the dnet

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/override"
 	"github.com/docker/libnetwork/httpapi"
 )
@@ -14,11 +15,14 @@ type (
 	ReserveServices struct{ Reservations []override.Reservation }
 	// ReleaseServices ends the project's reservations of dnet services.
 	ReleaseServices struct{ Services []httpapi.BalancedService }
-	// UpdateNames claims, takes over or releases the names of the project's services on a network.
+	// UpdateNames changes the names of the project's services on a network; see [httpapi.NamesUpdate].
 	UpdateNames struct {
-		Network                string
-		Claim, Assign, Release []string
+		Network                      string
+		Claim, Assign, Release, Drop []string
+		Keep                         []httpapi.KeptName
 	}
+	// FollowAddresses restarts the clients of each service whose name has not kept its address in the steps so far.
+	FollowAddresses struct{}
 	// SetSuperseded replaces the project's list of the containers that must not run on a network.
 	SetSuperseded struct {
 		Network    string
@@ -69,12 +73,22 @@ func (a UpdateNames) Describe() (host string, phrases []string) {
 	for _, name := range a.Assign {
 		phrases = append(phrases, fmt.Sprintf("take the name %s over on network %s", name, a.Network))
 	}
+	if len(a.Keep) > 0 {
+		names := lists.Map(a.Keep, func(entry httpapi.KeptName) string { return entry.Names[0] })
+		phrases = append(phrases, fmt.Sprintf("keep addresses for %s on network %s", lists.Join(names), a.Network))
+	}
+	if len(a.Drop) > 0 {
+		phrases = append(phrases, fmt.Sprintf("free the addresses of %s on network %s", lists.Join(a.Drop), a.Network))
+	}
 	for _, name := range a.Release {
 		phrases = append(phrases, fmt.Sprintf("release the name %s on network %s", name, a.Network))
 	}
 
 	return "", phrases
 }
+
+// Describe implements Action. The action usually has nothing to do.
+func (FollowAddresses) Describe() (host string, phrases []string) { return "", nil }
 
 // Describe implements Action.
 func (a SetSuperseded) Describe() (host string, phrases []string) {

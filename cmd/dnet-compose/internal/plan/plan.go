@@ -10,6 +10,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/override"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/readiness"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -25,6 +26,8 @@ type Plan struct {
 	Overrides *override.Set
 	// Readiness says when the containers that the actions start are ready.
 	Readiness *readiness.Rules
+	// Successions says, by service, what replaces the containers that the actions stop. It is nil if connections cannot wait.
+	Successions map[string]survey.Succession
 
 	// PolicyCheck has the policies with their missing networks, for the daemon to check before anything changes. It is nil
 	// without policies.

@@ -109,6 +109,7 @@ func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 	planner.checkQuorum()
 	planner.checkImageRights()
 	planner.Add(afterRollout...)
+	planner.planSuccessions()
 	planner.planRestartsAfterRollback()
 	planner.checkLogPorts()
 	planner.Add(plan.Verify{})
@@ -213,6 +214,7 @@ func Restart(p *project.Project, s survey.Survey, r plan.Request, verb string) *
 	planner.adviseRecovery()
 	planner.files.FreezeRolledBackFiles()
 	planner.planFiles(r.Services)
+	planner.planNameClaims()
 	planner.Add(plan.BeginDeployment{})
 	for _, step := range steps {
 		if verb == "start" { // unlike restart, it checks only the services that have containers
@@ -224,6 +226,7 @@ func Restart(p *project.Project, s survey.Survey, r plan.Request, verb string) *
 		planner.planDependencies(step, verb)
 		planner.planGroup([]project.Step{step}, verb)
 	}
+	planner.planSuccessions()
 	planner.Add(plan.Verify{}, plan.ConfirmDeployment{})
 
 	return &planner.Plan

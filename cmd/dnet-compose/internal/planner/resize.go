@@ -61,34 +61,8 @@ func (p *planner) checkResizes() {
 	}
 
 	for _, name := range p.Services {
-		switch {
-		case p.project.Replicated(name):
-			p.warnOfFirstBalancer(p.project.Services[name])
-		case p.overrides.KeepsBalancer(name):
+		if !p.project.Replicated(name) && p.overrides.KeepsBalancer(name) {
 			p.checkKeptPorts(p.project.Services[name])
-		}
-	}
-}
-
-// warnOfFirstBalancer warns of the outage that remains when a running container is replaced with a backend.
-func (p *planner) warnOfFirstBalancer(s types.ServiceConfig) {
-	if balancer, _ := p.overrides.BalancerOf(s); balancer == "" || p.project.IsJob(s.Name) {
-		return
-	}
-
-	for _, h := range p.hostsRunning(s.Name) {
-		containers := h.ContainersOf(p.project, s.Name)
-		hasDockerPort := slices.ContainsFunc(p.project.FixedPorts(s.Name), func(port project.HostPort) bool {
-			byDocker, _ := containers[0].HoldsPort(port)
-			return byDocker && !slices.Contains(p.overrides.DockerPorts(s.Name), port)
-		})
-
-		if !slices.ContainsFunc(containers, survey.Container.IsBackend) {
-			p.Warn("service %q becomes load-balanced, which replaces its container on %s. That interrupts clients that "+
-				"have resolved its name only once, as nginx does; restart them afterwards", s.Name, h.Name)
-		}
-		if hasDockerPort {
-			p.Warn("service %q: its ports on %s are closed for a moment, while they pass from Docker to dnet", s.Name, h.Name)
 		}
 	}
 }
@@ -107,12 +81,12 @@ func (p *planner) checkKeptPorts(s types.ServiceConfig) {
 	}
 }
 
-// noteMoveOutage notes that a service is down while it moves, because it stops before it starts on its new host.
+// noteMoveOutage notes that a service has no container while it moves, because it stops before it starts on its new host.
 func (p *planner) noteMoveOutage(service string) {
 	running := p.hostsRunning(service)
 	target := p.reachableHostsOf(service)
 
 	if len(running) == 1 && len(target) == 1 && running[0] != target[0] && !p.project.IsJob(service) {
-		p.Note("service %q is down while it moves from %s to %s", service, running[0].Name, target[0].Name)
+		p.Note("service %q has no container while it moves from %s to %s; its clients wait", service, running[0].Name, target[0].Name)
 	}
 }

@@ -94,6 +94,8 @@ func TestNamesakeOnASharedNetwork(t *testing.T) {
 }
 
 func TestUpKeepsItsClaimsCurrent(t *testing.T) {
+	const keepsWeb = "keep addresses for web on network shop_default"
+	const keepsAll = "create a network; keep addresses for db, web on network app_default; " + keepsWeb
 	const withOwnNetwork = "services: {web: {image: x, networks: [front, default]}, db: {image: x}}\n" +
 		"networks: {front: {external: true, name: shop_default}}"
 	const withOwnLabel = "services: {web: {image: x, networks: [front], labels: {dnet.service: web}}}\n" +
@@ -104,17 +106,17 @@ func TestUpKeepsItsClaimsCurrent(t *testing.T) {
 		claims []httpapi.NameClaim
 		want   string
 	}{
-		"no namesake": {withOwnNetwork, nil, "create a network; claim the name web on network shop_default"},
+		"no namesake": {withOwnNetwork, nil, keepsAll},
 		"a namesake of a service on its own network": {
 			withOwnNetwork, []httpapi.NameClaim{{Name: "db", Projects: []string{"shop"}}, {Name: "web", Projects: []string{"app"}}},
-			"create a network; claim the name db on network app_default; claim the name web on network app_default",
+			keepsAll,
 		},
 		"a service that has left": {
 			joiningProject, []httpapi.NameClaim{{Name: "old", Projects: []string{"app"}}, {Name: "web", Projects: []string{"app"}}},
-			"release the name old on network shop_default",
+			keepsWeb + "; release the name old on network shop_default",
 		},
 		"another project's VIP": {
-			withOwnLabel, []httpapi.NameClaim{{Name: "web", Projects: []string{"shop", "app"}}}, "reserve service app-web.shop_default",
+			withOwnLabel, []httpapi.NameClaim{{Name: "web", Projects: []string{"shop", "app"}}}, keepsWeb + "; reserve service app-web.shop_default",
 		},
 	} {
 		p := surveytest.Place(t, projecttest.Load(t, c.file), "a web;b")

@@ -27,6 +27,7 @@ func Status(p *project.Project, s survey.Survey, r plan.Request) []string {
 
 	planner.noteDownHosts()
 	planner.noteOrphans()
+	planner.noteHolds()
 	for _, name := range r.Services {
 		planner.noteRollback(name)
 		for _, h := range planner.ListedHosts() {
@@ -53,6 +54,7 @@ func ListFaults(p *project.Project, s survey.Survey, r plan.Request) []string {
 	planner := newPlanner(p, s, r)
 
 	planner.noteDownHosts()
+	planner.noteHolds()
 	for _, name := range r.Services {
 		for _, h := range planner.ListedHosts() {
 			planner.noteStates(h, name)

@@ -82,7 +82,7 @@ func TestTakenPorts(t *testing.T) {
 		"other service":   {single, usual, all, "dnetd", foreign, `which service "web" of project "wiki" has`},
 		"own plugin port": {single, usual, all, "dnetd", byPlugin("app", port80), ""},
 		"other's range":   {single, usual, all, "dnetd", byPlugin("wiki", range79), "which container app-web-1 has"},
-		"passes to a VIP": {replicas, usual, all, "dnetd", byPlugin("app", port80), "its ports on b are closed for a moment"},
+		"passes to a VIP": {replicas, usual, all, "dnetd", byPlugin("app", port80), ""},
 		"host network":    {single, usual + ", network_mode: host", all, "httpd", onHost, ""},
 		"leaves the host": {single, usual, all, "httpd", onHost, ""},
 	} {

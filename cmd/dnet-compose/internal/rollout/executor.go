@@ -33,6 +33,9 @@ type Executor struct {
 	// recorder is nil if the command records no versions.
 	recorder *recorder.Recorder
 
+	// successions is that of the plan.
+	successions map[string]survey.Succession
+
 	// formerServices holds the values of the label "dnet.service" that the project's containers had before the first
 	// action.
 	formerServices []string
@@ -81,6 +84,7 @@ func NewExecutor(planned *plan.Plan, config Config) *Executor {
 	config.Compose = config.Compose.WithOverrides(planned.Overrides)
 
 	e := &Executor{Config: config, overrides: planned.Overrides, gotFiles: map[string][]string{}}
+	e.successions = planned.Successions
 	e.Images = delivery.NewProvider(e.Compose, e.Project, e.Fleet, e.Options)
 	e.watcher = health.NewWatcher(e.Project, e.Fleet, planned.Readiness, e.Options)
 
@@ -117,6 +121,7 @@ func (e *Executor) listSuccessors(planned *plan.Plan, h *fleet.Host) map[string]
 // at which no service is half updated.
 func (e *Executor) Execute(ctx context.Context, actions []plan.Action) error {
 	e.remaining = actions
+	e.Fleet.ExpectSuccessors(e.successions)
 
 	for len(e.remaining) > 0 {
 		if err := context.Cause(ctx); err != nil {
@@ -141,6 +146,8 @@ func (e *Executor) Execute(ctx context.Context, actions []plan.Action) error {
 			return err
 		}
 	}
+
+	e.Fleet.EndHolds() // after a failure they last, for a rollback
 
 	return context.Cause(ctx)
 }
