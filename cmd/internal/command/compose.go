@@ -214,7 +214,7 @@ func configureVerb(cmd *cobra.Command) {
 		flags.Uint32("wait-timeout", 0, "`seconds` to wait for each host; 0 leaves that to the health checks")
 	}
 	if slices.Contains([]string{"up", "create", "scale", "start", "restart", "run"}, name) {
-		flags.Bool("overwrite-files", false, "replace or delete mounted files that another checkout has deployed; the hosts keep a copy")
+		flags.Bool("overwrite-files", false, "replace or delete mounted files that another checkout has deployed, or that a host has changed too")
 	}
 	if slices.Contains([]string{"up", "create", "scale", "rollback", "down"}, name) {
 		flags.BoolP("yes", "y", false, "answer yes to dnet's questions; this never deletes a volume")

@@ -2,9 +2,7 @@ package story
 
 import (
 	"fmt"
-	"maps"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -12,8 +10,31 @@ import (
 // WritableSite is a Site whose commands run in a checkout with Git. It takes the files of the first host.
 type WritableSite interface {
 	Site
-	// Track has Git track some files of the checkout.
+	// Track has Git track some files of the checkout, and Ignore has it ignore them.
 	Track(names ...string)
+	Ignore(names ...string)
+	// WriteInContainer has a host's container write a file in place, or delete it if the content is empty. With atStop, the container
+	// does so when it next stops. done gets the content that the container has seen before.
+	WriteInContainer(host, path, content string, atStop bool, done func(before string))
+	// ReadAtStart returns the mounted files as a host's container has found them when it started.
+	ReadAtStart(host string) map[string]string
+	// ReadSetAside returns the files that a host keeps for good, by any names.
+	ReadSetAside(host string) map[string]string
+}
+
+// The contents of files begin with their origin.
+const (
+	fromCheckout    = "tracked"
+	fromDevelopment = "ignored"
+	fromContainer   = "written"
+)
+
+// containerWrite is the last thing that a container has done to a file.
+type containerWrite struct {
+	// content is empty for a deletion. base is the checkout's version that the host had before, if any.
+	content, base string
+	// mayBeSetAside is true if the user has asked for that, or if the container's successor had already started.
+	mayBeSetAside bool
 }
 
 // writableStory is a generated sequence of deployments of a service that mounts a directory and a file without ":ro".
@@ -25,22 +46,30 @@ type writableStory struct {
 	log    []string
 	serial int
 
-	// runs lists the hosts of the service. tracked has the checkout's tracked files.
-	runs    []string
-	tracked files
-	// written has the files that containers have written, by host.
-	written map[string]files
+	// runs lists the hosts of the service.
+	runs        []string
+	startsFirst bool
+	// tracked has the checkout's tracked files, and undecided those that Git neither tracks nor ignores.
+	tracked, undecided files
+	// written has the writes of containers, by host and path. stopWrites counts those at a stop that may still fail a command.
+	written    map[string]map[string]containerWrite
+	stopWrites int
 }
 
-// RunWritable generates and runs a story about tracked and untracked files in writable mounts, to which containers write too.
+// RunWritable generates and runs a story about writable mounts, whose files both the checkout and the containers change.
 // It fails the test at the first broken rule.
 func RunWritable(t testing.TB, site WritableSite, seed uint64, edits int, tally Tally) {
-	s := &writableStory{t: t, site: site, random: rand.New(rand.NewPCG(seed, 5)), tally: tally, tracked: files{}}
+	s := &writableStory{t: t, site: site, random: rand.New(rand.NewPCG(seed, 5)), tally: tally, tracked: files{}, undecided: files{}}
 	s.runs = Hosts()[1 : 2+s.random.IntN(2)]
-	s.written = map[string]files{"host2": {}, "host3": {}}
+	s.written = map[string]map[string]containerWrite{"host2": {}, "host3": {}}
+
+	lines := "host1\n" + strings.Join(s.runs, " web\n") + " web\n"
+	if s.startsFirst = s.random.IntN(3) == 0; s.startsFirst {
+		lines += "service web: start-first\n"
+	}
 
 	site.Image(Hosts()[0], "one", "1")
-	site.Write(Hosts()[0], "compose.hosts", "host1\n"+strings.Join(s.runs, " web\n")+" web\n")
+	site.Write(Hosts()[0], "compose.hosts", lines)
 	s.writeTracked(Secret)
 	s.writeTracked(Conf + "/a")
 	s.release()
@@ -50,6 +79,10 @@ func RunWritable(t testing.TB, site WritableSite, seed uint64, edits int, tally 
 		s.edit()
 		s.deploy()
 	}
+}
+
+func (s *writableStory) notef(format string, args ...any) {
+	s.log = append(s.log, fmt.Sprintf(format, args...))
 }
 
 func (s *writableStory) fatalf(format string, args ...any) {
@@ -67,9 +100,38 @@ func (s *writableStory) nextContent(origin string) string {
 }
 
 func (s *writableStory) writeTracked(path string) {
-	s.tracked[path] = s.nextContent("tracked")
+	s.tracked[path] = s.nextContent(fromCheckout)
 	s.site.Write(Hosts()[0], path, s.tracked[path])
 	s.site.Track(path)
+}
+
+func (s *writableStory) deleteTracked(path string) {
+	delete(s.tracked, path)
+	s.site.Write(Hosts()[0], path, "")
+}
+
+// writeUndecided writes a file with a new name, and does not tell Git.
+func (s *writableStory) writeUndecided(content string) {
+	s.serial++
+
+	path := fmt.Sprint(Conf, "/new", s.serial)
+	s.undecided[path] = content
+	s.site.Write(Hosts()[0], path, content)
+}
+
+func (s *writableStory) writeInContainer(host, path, content string, atStop bool) {
+	s.site.WriteInContainer(host, path, content, atStop, func(before string) {
+		write := containerWrite{content: content, base: s.written[host][path].base, mayBeSetAside: atStop && s.startsFirst}
+		if strings.HasPrefix(before, fromCheckout) {
+			write.base = before
+		}
+
+		s.written[host][path] = write
+		if atStop {
+			s.stopWrites++
+			s.tally["writes at a stop"]++
+		}
+	})
 }
 
 // release gives the service another variable.
@@ -81,96 +143,134 @@ func (s *writableStory) release() {
 	s.site.Write(Hosts()[0], "compose.yaml", fmt.Sprintf(template, Name, command, s.serial, Conf, Secret))
 }
 
+// isPermanent reports whether a file keeps its mount in Git.
+func isPermanent(path string) bool { return path == Secret || path == Conf+"/a" }
+
 func (s *writableStory) edit() {
 	path := s.pick(Secret, Conf+"/a", Conf+"/b", Conf+"/sub/c")
+	removable := s.pick(Conf+"/b", Conf+"/sub/c")
 	host := s.pick(s.runs...)
 
 	edits := map[string]func(){
-		"edit a tracked file": func() { s.writeTracked(path) },
-		"delete a tracked file": func() {
-			if path != Secret && path != Conf+"/a" { // the mounts stay
-				delete(s.tracked, path)
-				s.site.Write(Hosts()[0], path, "")
+		"edit a tracked file":   func() { s.writeTracked(path) },
+		"delete a tracked file": func() { s.deleteTracked(removable) },
+		"add a file":            func() { s.writeUndecided(s.nextContent(fromCheckout)) },
+		"rename a file": func() {
+			if content := s.tracked[removable]; content != "" {
+				s.deleteTracked(removable)
+				s.writeUndecided(content)
 			}
 		},
-		"write an untracked file": func() { s.site.Write(Hosts()[0], s.pick(Conf+"/own", Conf+"/cache/d"), s.nextContent("untracked")) },
-		"write in a container": func() {
-			path = s.pick(path, Conf+"/own")
-			s.written[host][path] = s.nextContent("written")
-			s.site.Write(host, path, s.written[host][path])
+		"write an ignored file": func() {
+			ignored := s.pick(Conf+"/own", Conf+"/cache/d")
+			s.site.Ignore(ignored)
+			s.site.Write(Hosts()[0], ignored, s.nextContent(fromDevelopment))
+		},
+		"write beside the files": func() {
+			s.writeInContainer(host, s.pick(Conf+"/own", Conf+"/sub/own"), s.nextContent(fromContainer), false)
+		},
+		"write in a container":  func() { s.writeInContainer(host, path, s.nextContent(fromContainer), false) },
+		"delete in a container": func() { s.writeInContainer(host, removable, "", false) },
+		"edit on both sides": func() {
+			s.writeInContainer(host, path, s.nextContent(fromContainer), false)
+			s.writeTracked(path)
+		},
+		"write at the stop": func() {
+			s.writeInContainer(host, s.pick(path, path, Conf+"/own"), s.nextContent(fromContainer), true)
+			s.writeTracked(path)
 		},
 		"release": s.release,
 		"roll back": func() {
 			output, ok := s.site.RollBack(Fault{}, "web")
-			s.log = append(s.log, fmt.Sprintf("rollback: %t\n%s", ok, output))
+			s.notef("rollback: %t\n%s", ok, output)
 			s.checkWritten()
 		},
 	}
 
 	name := s.pick(append(sorted(edits), "edit a tracked file", "edit a tracked file")...)
-	s.log = append(s.log, fmt.Sprintf("edit: %s (%s, %s)", name, path, host))
+	s.notef("edit: %s (%s or %s, %s)", name, path, removable, host)
 	s.tally[name]++
 	edits[name]()
 }
 
+// deploy runs up until it succeeds, and follows its refusals as a user would.
 func (s *writableStory) deploy() {
-	up := func(fault Fault) (string, bool) {
-		output, ok := s.site.Up(fault, "--yes", "--overwrite-files")
-		s.log = append(s.log, fmt.Sprintf("up %v: %t\n%s", fault, ok, output))
+	const maxAttempts = 8
+
+	fault := Fault{Kind: FaultKind(s.pick("", string(Interrupt), string(Kill), string(Fail))), After: s.random.Float64()}
+	flags := []string{"--yes"}
+
+	for range maxAttempts {
+		output, ok := s.site.Up(fault, flags...)
+		s.notef("up %v %v: %t\n%s", flags, fault, ok, output)
 		s.checkWritten()
 
-		return output, ok
+		if ok {
+			s.checkDeployed()
+			s.checkSecondUp()
+			return
+		}
+
+		if fault.Kind == "" {
+			flags = append(flags, s.followRefusal(output)...)
+		}
+		fault = Fault{}
 	}
 
-	output, ok := up(Fault{Kind: FaultKind(s.pick("", string(Interrupt), string(Kill), string(Fail))), After: s.random.Float64()})
-	if !ok {
-		output, ok = up(Fault{})
-	}
-	if !ok {
-		s.fatalf("up does not finish the job")
-	}
-
-	s.checkDeployed(output)
+	s.fatalf("up does not finish the job")
 }
 
-// checkWritten checks that each file that a container has written is still there, and that no host has an untracked file.
-func (s *writableStory) checkWritten() {
-	for _, host := range s.runs {
-		found := s.site.Observe(host).Files
-
-		for path, content := range s.written[host] {
-			if found[path] != content {
-				s.fatalf("on %s, %s has become %q, and a container had written %q", host, path, found[path], content)
+// followRefusal resolves what has stopped an undisturbed up, and returns further flags. The story must have given it a reason.
+func (s *writableStory) followRefusal(output string) (flags []string) {
+	if len(s.undecided) > 0 {
+		for _, path := range sorted(s.undecided) {
+			if !hasLineWith(output, "neither tracks nor ignores", path) {
+				s.fatalf("the refusal does not name %s", path)
 			}
+			s.tracked[path] = s.undecided[path]
+			s.site.Track(path)
 		}
-		if slices.ContainsFunc(slices.Collect(maps.Values(found)), func(content string) bool { return strings.HasPrefix(content, "untracked") }) {
-			s.fatalf("%s has an untracked file of the checkout: %v", host, found)
-		}
-	}
-}
 
-// checkDeployed checks that each host has the tracked files. Only in a mount that a container has written to may one differ,
-// and a warning must then name it.
-func (s *writableStory) checkDeployed(output string) {
-	isData := func(path string) bool {
-		mount, _, _ := strings.Cut(path, "/")
-		return slices.ContainsFunc(s.runs, func(host string) bool {
-			return slices.ContainsFunc(sorted(s.written[host]), func(written string) bool { return strings.HasPrefix(written, mount) })
-		})
+		s.undecided = files{}
+		s.tally["undecided files"]++
+
+		return nil
 	}
 
 	for _, host := range s.runs {
-		found := s.site.Observe(host).Files
-
-		for _, path := range slices.Concat(sorted(s.tracked), sorted(found)) {
-			switch {
-			case found[path] == s.tracked[path]:
-				s.tally["deployed files"]++
-			case !isData(path):
-				s.fatalf("%s has %q in %s, and the checkout %q", host, found[path], path, s.tracked[path])
-			case s.tracked[path] != "" && !hasLineWith(output, "warning: "+host+" ", path):
-				s.fatalf("no warning says that %s differs on %s", path, host)
+		for _, path := range sorted(s.written[host]) {
+			isConflict := s.tracked[path] != "" && s.tracked[path] != s.written[host][path].base
+			if isConflict && hasLineWith(output, host+" has changed", path) {
+				return s.resolveConflict(path)
 			}
 		}
 	}
+
+	if s.stopWrites == 0 {
+		s.fatalf("up fails without a reason")
+	}
+	s.stopWrites--
+
+	return nil
+}
+
+// resolveConflict either keeps the hosts' version of a file, or returns the flag that overwrites all conflicting files.
+func (s *writableStory) resolveConflict(path string) (flags []string) {
+	if !isPermanent(path) && s.random.IntN(2) == 0 {
+		s.tally["files that leave Git"]++
+		delete(s.tracked, path)
+		s.site.Ignore(path)
+
+		return nil
+	}
+
+	s.tally["overwritten files"]++
+	for _, writes := range s.written {
+		for other, write := range writes {
+			write.mayBeSetAside = write.mayBeSetAside || (s.tracked[other] != "" && s.tracked[other] != write.base)
+			writes[other] = write
+		}
+	}
+
+	return []string{overwriteFlag}
 }

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"errors"
 	"io/fs"
 	"maps"
 	"os"
@@ -11,7 +12,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/types"
+
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/internal/composefile"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
@@ -162,12 +168,13 @@ services:
   web: {image: app, volumes: [".:/app:ro"]}
   db: {image: app, env_file: [{path: db.env, required: false}], secrets: [token]}
 secrets: {token: {file: token}}`, "host1 web;host2 db;host3 web db")
-		for _, name := range []string{".env", "db.env", "compose.yaml", ".git/config"} {
+		for _, name := range []string{".env", "db.env", "compose.yaml"} {
 			s.writeInCheckout(name, "private", 0o644)
 		}
+		s.Track("conf")
 
 		for range 2 { // the second command must not delete the secret that host3 has got by its name
-			s.succeeds("up", `service "web" mounts the whole project, without`)
+			s.succeeds("up", "the mount of the whole project leaves out .env compose.yaml db.env token;")
 		}
 
 		for host, want := range map[string]string{"host1": "conf/page", "host2": "token", "host3": "conf/page token"} {
@@ -213,6 +220,28 @@ func TestConfigurationWithoutReadOnly(t *testing.T) {
 			s.t.Errorf("the advice puts a directory in the place of a file:\n%s", output)
 		}
 	})
+}
+
+func TestPathFromLaptopsHome(t *testing.T) {
+	loaded := &source{Project: &composefile.Project{Project: &types.Project{WorkingDir: "/home/alice/code/app"}}}
+	loaded.Sources = []string{filepath.Join(t.TempDir(), "compose.yaml")}
+
+	const text = `services: {web: {image: app, volumes: ["~/site:/a:ro", "../shared:/b", "/home/alice/literal:/c", "/srv/data:/d"]}}`
+	t.Setenv("HOME", "/home/alice")
+
+	model, err := loader.LoadWithContext(t.Context(), types.ConfigDetails{
+		WorkingDir: loaded.WorkingDir, ConfigFiles: []types.ConfigFile{{Filename: "compose.yaml", Content: []byte("name: app\n" + text)}},
+	})
+	if err == nil {
+		loaded.placed, err = project.New(model, "host1 web")
+	}
+	if err := errors.Join(err, os.WriteFile(loaded.Sources[0], []byte(text), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+
+	if got, want := loaded.listPersonalPaths(), []string{"/home/alice/code/shared", "/home/alice/site"}; !slices.Equal(got, want) {
+		t.Errorf("the personal paths are %v, want %v", got, want)
+	}
 }
 
 func TestRunVolumeFromLaptop(t *testing.T) {

@@ -9,31 +9,39 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
-// readTracking is mounted.ReadTracking below the root of the machine that runs the command.
-func (s *fakeSite) readTracking(ctx context.Context, directory string, roots []string) mounted.Tracking {
+// readListings is mounted.ReadListings below the root of the machine that runs the command.
+func (s *fakeSite) readListings(ctx context.Context, q mounted.ListingQuery) map[string]mounted.Listing {
 	top := s.localHost().root
 
-	tracking := mounted.ReadTracking(ctx, top+directory, s.newAgent(s.localHost()).paths(roots))
-	tracking.Files = withoutPrefix(tracking.Files, top)
-	tracking.Untracked = lists.Map(tracking.Untracked, func(path string) string { return strings.TrimPrefix(path, top) })
+	q.Directory = top + q.Directory
+	q.Roots = s.newAgent(s.localHost()).paths(q.Roots)
 
-	return tracking
+	return withoutPrefix(mounted.ReadListings(ctx, q), top)
 }
 
-// Track implements story.WritableSite.
-func (s *fakeSite) Track(names ...string) {
-	cmd := exec.Command("sh", append([]string{"-c", `git init -q --template= && git add -- "$@"`, "sh"}, names...)...)
+// runGit runs a script in the checkout, which it first makes a repository.
+func (s *fakeSite) runGit(script string, args ...string) {
+	cmd := exec.Command("sh", append([]string{"-c", `{ test -d .git || git init -q --template=; } && ` + script, "sh"}, args...)...)
 	cmd.Dir = filepath.Join(s.laptop.root, s.laptop.directory)
 
 	if output, err := cmd.CombinedOutput(); err != nil {
 		s.t.Fatal(err, string(output))
 	}
+}
+
+// Track implements story.WritableSite.
+func (s *fakeSite) Track(names ...string) {
+	s.runGit(`for name; do if test -f "$name"; then git add -f -- "$name"; else git add -- "$name"; fi; done`, names...)
+}
+
+// Ignore implements story.WritableSite.
+func (s *fakeSite) Ignore(names ...string) {
+	s.runGit(`git rm -rqf --cached --ignore-unmatch -- "$@" && mkdir -p .git/info && printf '/%s\n' "$@" >>.git/info/exclude`, names...)
 }
 
 const configured = `services: {web: {image: app, volumes: ["./conf:/conf", "./token:/token"], healthcheck: {test: ["CMD", "true"]}}}`
@@ -43,6 +51,7 @@ func withConfiguration(t *testing.T, lines string, test func(*fakeSite)) {
 	withShop(t, func(s *fakeSite) {
 		s.writeInCheckout("conf/local/key", "development", 0o644)
 		s.Track("conf/page", "token")
+		s.Ignore("conf/local")
 		s.place(configured, lines)
 		s.succeeds("up")
 		test(s)
@@ -79,9 +88,11 @@ func TestConfigurationIsUpdatedAndRolledBack(t *testing.T) {
 		}
 
 		s.via("host1", func() { startsFirst("rollback") })
-		mounts := s.host("host2").containers[0].Mounts
-		if text, err := os.ReadFile(s.host("host2").root + mounts[len(mounts)-1].Source); string(text) != "first token" {
-			s.t.Errorf("after the rollback, the container has %q, %v", text, err)
+		s.hasFiles("host2", "map[conf/page:page token:first token]")
+		for _, m := range s.host("host2").containers[0].Mounts {
+			if !m.RW || !strings.HasPrefix(m.Source, fakeDirectory) {
+				s.t.Errorf("after the rollback, the container mounts %+v", m)
+			}
 		}
 
 		startsFirst("up")
@@ -125,11 +136,14 @@ func TestWrittenConfigurationIsData(t *testing.T) {
 
 		s.Write("host2", "conf/rows", "written")
 		s.fails("rollback", "may have converted its data")
-		s.succeeds("rollback web", "/srv/app/conf does not go back")
+		s.succeeds("rollback web")
+		s.hasFiles("host2", "map[conf/page:page conf/rows:written token:first token]")
+		s.succeeds("restart")
+		s.hasFiles("host2", "map[conf/page:page conf/rows:written token:first token]")
 
 		s.writeInCheckout("conf/page", "third page", 0o644)
-		s.succeeds("up", "host2 keeps its own version of", "conf/page", "because it has a writable volume")
-		s.hasFiles("host2", "map[conf/page:second page conf/rows:written token:first token]")
+		s.succeeds("up", "because it has a writable volume")
+		s.hasFiles("host2", "map[conf/page:third page conf/rows:written token:first token]")
 
 		s.place(s.composeFile, "host1;host2;host3 web")
 		s.fails("up --yes", "would leave its data on host2")
@@ -150,21 +164,29 @@ func TestDownNamesOnlyWrittenConfigurationAsData(t *testing.T) {
 	})
 }
 
-func TestPlaceholderIsNoConfiguration(t *testing.T) {
+func TestEmptyDirectoryIsCreated(t *testing.T) {
 	withShop(t, func(s *fakeSite) {
-		s.writeInCheckout("data/.gitkeep", "\n", 0o644)
+		s.writeInCheckout("data/logs/.gitkeep", "\n", 0o644)
 		s.Track("data", "token")
-		s.fails("up", "host3 lacks /srv/app/data")
+		s.must(os.Chmod(filepath.Join(s.laptop.root, s.laptop.directory, "data/logs"), 0o777))
+
+		s.succeeds("up")
+		s.hasFiles("host3", "map[]")
+		s.hasMode("host3", "data/logs", 0o777)
+
+		s.Write("host3", "data/rows", "written")
+		s.place(shop, "host1 web;host2 web db;host3")
+		s.fails("up --yes", "would leave its data on host3")
 	})
 }
 
-// TestGeneratedWritableMounts runs stories about tracked and untracked files in writable mounts. To repeat one, name its subtest.
+// TestGeneratedWritableMounts runs stories about writable mounts that both sides change. To repeat one, name its subtest.
 func TestGeneratedWritableMounts(t *testing.T) {
 	const edits = 8
 	first := kerneltest.Seed(t) % 1e6
 	tally := story.Tally{}
 
-	for i := range countSeeds(3, 100) {
+	for i := range countSeeds(4, 200) {
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
 			withSite(t, func(s *fakeSite) {
 				s.useLaptop("alice")

@@ -103,10 +103,7 @@ func (a *fakeAgent) ListListeningPorts(ctx context.Context, pid int) (ports []ag
 }
 
 func (a *fakeAgent) Scan(_ context.Context, q mounted.Query) (mounted.Report, error) {
-	q.Directory = a.host.root + q.Directory
-	for _, paths := range []*[]string{&q.Copied, &q.Compared, &q.Mounts, &q.Data, &q.Writable} {
-		*paths = a.paths(*paths)
-	}
+	q = q.MapPaths(func(path string) string { return a.host.root + path })
 
 	known := map[string]mounted.Checksums{}
 	for root, checksums := range q.Known {
@@ -117,6 +114,9 @@ func (a *fakeAgent) Scan(_ context.Context, q mounted.Query) (mounted.Report, er
 	report, err := a.store.Scan(q)
 	a.countFileBytes(q, report)
 	report.Trees = withoutPrefix(report.Trees, a.host.root)
+	for i, path := range report.Lacking {
+		report.Lacking[i] = strings.TrimPrefix(path, a.host.root)
+	}
 	return report, err
 }
 
@@ -149,4 +149,13 @@ func (a *fakeAgent) Install(ctx context.Context, m agent.Mounts) (replaced map[s
 		return err
 	})
 	return withoutPrefix(replaced, a.host.root), err
+}
+
+func (a *fakeAgent) ReleaseHeld(ctx context.Context, r mounted.Release) (kept []string, _ error) {
+	r.Directory = a.host.root + r.Directory
+	err := a.site.step(ctx, true, func() (err error) {
+		kept, err = a.store.ReleaseHeld(r)
+		return err
+	})
+	return kept, err
 }

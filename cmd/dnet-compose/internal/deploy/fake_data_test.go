@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/test/deploy/story"
 )
 
 func mountpointOf(volume string) string { return "/var/lib/docker/volumes/" + volume + "/_data" }
@@ -100,6 +102,7 @@ func (a *fakeAgent) ExportData(ctx context.Context, path string, to io.Writer) e
 	var contents string
 	err := a.site.step(ctx, true, func() error {
 		contents = a.host.volumeAt(path).id
+		a.site.exportedFrom = a.host
 		return nil
 	})
 	if err != nil {
@@ -129,6 +132,9 @@ func (a *fakeAgent) CommitData(ctx context.Context, path string) error {
 		volume := a.host.volumeAt(path)
 		volume.id = volume.staged
 		volume.mark = nil
+		if from := a.site.exportedFrom; from != nil && path == filepath.Join(fakeDirectory, story.Conf) {
+			return os.CopyFS(a.host.root+path, os.DirFS(from.root+path))
+		}
 		return nil
 	})
 }

@@ -85,7 +85,11 @@ type fakeContainer struct {
 	version, secret string
 	hasCheck        bool
 	// held has the sources of its mounts while it runs.
-	held   map[string]heldFile
+	held map[string]heldFile
+	// readAtStart has the mounted files with which it has started. atStop, if set, runs when it next stops.
+	readAtStart map[string]string
+	atStop      func()
+
 	policy survey.RestartPolicy
 	// stopTime is its stop_grace_period. exited is open while that runs, and otherwise nil.
 	stopTime time.Duration

@@ -57,6 +57,8 @@ func (s *fakeSite) printModel(call fleet.DockerCall) error {
 
 func (a *fakeAgent) belowRoot(set mounted.PinSet) mounted.PinSet {
 	set.Skipped = a.paths(set.Skipped)
+	set.Shared = a.paths(set.Shared)
+	set.Directory = a.host.root + set.Directory
 	set.Roots = maps.Clone(set.Roots)
 	for name, root := range set.Roots {
 		set.Roots[name] = a.host.root + root

@@ -25,7 +25,7 @@ func TestDryRunNamesEachChange(t *testing.T) {
 		{flags: "--no-recreate", change: edit("environment: {A: b}"), want: "would keep web"},
 		{change: edit("environment: {A: b}"), want: "would recreate web: its settings have changed"},
 		{change: func(s *fakeSite) { s.Image("host1", "app", "2") }, want: "would recreate web: its image has changed"},
-		{change: func(s *fakeSite) { s.Write("host1", "secret", "2") }, want: "would recreate web: a mounted file or directory has changed"},
+		{change: func(s *fakeSite) { s.Write("host1", "secret", "2") }, want: "would recreate web: its mounted file /srv/app/secret has changed"},
 		{change: func(s *fakeSite) { s.succeeds("stop") }, want: "would start web: it is stopped"},
 	}
 
@@ -36,7 +36,12 @@ func TestDryRunNamesEachChange(t *testing.T) {
 				test.change(s)
 			}
 
-			s.succeeds("up --dry-run "+test.flags, "host1: "+test.want+"\n", "host2: "+test.want+"\n")
+			output := s.succeeds("up --dry-run " + test.flags)
+			for _, host := range []string{"host1", "host2"} {
+				if want := host + ": " + test.want + "\n"; !strings.Contains(strings.ReplaceAll(output, s.host(host).root, ""), want) {
+					s.t.Errorf("up --dry-run %s does not print %q:\n%s", test.flags, want, output)
+				}
+			}
 			s.did("")
 		})
 	}

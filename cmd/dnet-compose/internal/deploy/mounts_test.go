@@ -59,7 +59,12 @@ func TestChangedMountsRecreate(t *testing.T) {
 		{name: "nothing", change: func(*fakeSite) {}},
 		{name: "a file", change: write("secret", "two"), want: recreatesBoth},
 		{name: "a fresh copy of the same file", change: write("secret", "one")},
-		{name: "a file in a directory", change: write("conf/a", "two")},
+		{name: "a file in a directory", change: write("conf/a", "two"), want: recreatesBoth},
+		{name: "a fresh copy of a file in a directory", change: write("conf/a", "one")},
+		{name: "a file in a directory that an earlier command has copied", want: recreatesBoth, change: func(s *fakeSite) {
+			s.Write("host1", "conf/b", "new")
+			s.succeeds("up --no-recreate")
+		}},
 		{name: "a file that is edited in place", want: recreatesBoth, change: func(s *fakeSite) {
 			path := filepath.Join(s.hosts[0].root, fakeDirectory, "secret")
 			s.must(os.WriteFile(path, []byte("two"), 0o644))

@@ -14,24 +14,6 @@ import (
 
 // This file has the checks and the printed commands for a relocated checkout, whose paths and users mean nothing on the hosts.
 
-// warnOfCheckoutPaths explains the mounts for which the hosts do not get what a container gets in the checkout.
-func (p *Planner) warnOfCheckoutPaths(service string) {
-	home := p.project.Checkout.Home
-
-	for _, path := range lists.SortedKeys(p.project.MountedPaths(p.project.Services[service])) {
-		isPersonal := home != "" && home != "/" && mounted.Below(path, home) && !mounted.Below(path, p.project.Directory())
-		if isPersonal {
-			p.Warn("service %q mounts %q, which is in your home directory but outside the project, so the hosts use "+
-				"that very path; move it into the project, or write the path that it has on the hosts", service, path)
-		}
-	}
-
-	if len(p.project.Checkout.Private) > 0 && slices.Contains(p.project.CopiedMounts([]string{service}), p.project.Directory()) {
-		p.Note("service %q mounts the whole project, without .git, Compose files, env files and secrets; "+
-			"if it reads one of these, mount that by its name", service)
-	}
-}
-
 // planReaderChecks plans a CheckReaders for each service that mounts private files on a host. In the checkout, such a
 // file belongs to the developer, who may be the container's user. Its copy does not.
 func (p *Planner) planReaderChecks(h *survey.Facts, services []string) {
@@ -68,9 +50,9 @@ func (p *Planner) allowReadCommand(h *survey.Facts, path string) string {
 // refuseUncopiedData refuses the command because a host lacks writable paths that the checkout has. They usually hold
 // configuration, or the data of the user's development, so the message offers to copy them last.
 func (p *Planner) refuseUncopiedData(h *survey.Facts, paths []string) {
-	text := fmt.Sprintf("%s lacks %s; only read-only mounts in the project's directory are copied", h.Name, summarizePaths(paths))
+	text := fmt.Sprintf("%s lacks %s; of a writable mount in the project's directory, only the files that Git tracks are copied", h.Name, summarizePaths(paths))
 	if slices.ContainsFunc(paths, func(path string) bool { return mounted.Below(path, p.project.Directory()) }) {
-		text += "\nif that is configuration, add :ro to its mount"
+		text += "\nif that is configuration, add it to Git, or add :ro to its mount"
 	}
 
 	// A program that expects a file cannot start with a directory in its place.

@@ -23,7 +23,7 @@ func (p *Planner) CheckRunMounts(h *survey.Facts, service string) plan.Plan {
 		var problem string
 		switch {
 		case describesHost || project.IsDockerSocket(mount):
-			p.Warn("service %q runs on %s, so --volume mounts %q of that host", service, h.Name, path)
+			p.Note("service %q runs on %s, so --volume mounts %q of that host", service, h.Name, path)
 		case !mount.ReadOnly:
 			problem = "is not copied there or back, because the mount is writable"
 		case !p.copiesPath(h, path):
@@ -53,5 +53,5 @@ func (p *Planner) willEqual(h *survey.Facts, path string) bool {
 		return mounted.Below(data, path)
 	})
 
-	return !containsWritablePath && len(mounted.Compare(p.Files, h.Files, path).Kept) == 0
+	return !containsWritablePath && !h.Files.Trees[path].HasOthers && len(mounted.Compare(p.Files, h.Files, path).Kept) == 0
 }

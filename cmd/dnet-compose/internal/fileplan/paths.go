@@ -42,6 +42,9 @@ func (p *Planner) CheckPaths(h *survey.Facts, services, moving []string) plan.Pl
 				p.Refuse("%s lacks %q, which service %q mounts, and this machine has only a superseded copy: project %s has gone on "+
 					"with the copy on %s since %s; move that copy to this path, or to start empty, create the path there",
 					h.Name, path, name, mark.Project, mark.Successor, versions.FormatTime(mark.Time))
+			} else if slices.Contains(p.project.Checkout.PersonalPaths, path) {
+				p.Refuse("%s lacks %q, which service %q mounts; this machine has made that path from ~ or .., so it means nothing there: "+
+					"write the path that it has on the hosts, or move it into the project", h.Name, path, name)
 			} else if isMissingLocally || belongsToSystem { // a copy from this host is no remedy
 				p.Refuse("%s lacks %q, which service %q mounts; create it there", h.Name, path, name)
 			} else {
@@ -64,9 +67,9 @@ func (p *Planner) willLackPath(h *survey.Facts, path string, use project.HostPat
 	}
 
 	// If the local host lacks the path too, the empty directory that Docker creates is what the user expects.
-	isMeantToStartEmpty := p.LocalPaths[path] == survey.Missing && use.Created
+	isMeantToStartEmpty := p.LocalPaths[path] == survey.Missing && use.Created && !slices.Contains(p.project.Checkout.PersonalPaths, path)
 
-	return !isMeantToStartEmpty && !p.copiesPath(h, path)
+	return !isMeantToStartEmpty && !p.copiesPath(h, path) && !slices.Contains(p.listCreated(h, p.Services), path)
 }
 
 // refuseUncopied refuses the command because a host lacks some local paths. The message has the commands that copy

@@ -2,9 +2,9 @@ package fileplan
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
@@ -29,24 +29,6 @@ func placeFiles(t *testing.T) *project.Project {
 		t.Fatal(err)
 	}
 	return p
-}
-
-func TestFileQuery(t *testing.T) {
-	s := surveytest.NewSite()
-	s.B.Volumes = []survey.Volume{{Name: "bound", Options: map[string]string{"o": "bind", "device": "/srv/app/site"}}}
-	s.B.Containers = []survey.Container{{Mounts: []survey.Mount{
-		{Type: "bind", Source: "/srv/app/conf/", RW: true},
-		{Type: "bind", Source: "/srv/app/key"},
-		{Type: "volume", Name: "bound", Source: "/var/lib/docker/volumes/bound/_data", RW: true},
-	}}}
-
-	q := s.FileQuery(placeFiles(t), s.B, []string{"web"})
-	if want := []string{confPath, "/srv/app/key", "/srv/app/site"}; !slices.Equal(q.Copied, want) {
-		t.Errorf("the copied paths are %v, want %v", q.Copied, want)
-	}
-	if want := []string{confPath, "/srv/app/site"}; !slices.Equal(q.Writable, want) {
-		t.Errorf("the protected paths are %v, want %v", q.Writable, want)
-	}
 }
 
 // newFileReport describes a host on which the mount "conf" is missing.
@@ -86,14 +68,27 @@ func withUnreadableOriginal(s *surveytest.Site) {
 	s.Files.Trees[confPath].Entries["."] = mounted.Entry{Kind: mounted.File, Unreadable: true}
 }
 
+func withUnreadableCopy(s *surveytest.Site) {
+	s.B.Files.Trees[confPath].Entries["."] = mounted.Entry{Kind: mounted.File, Unreadable: true}
+}
+
+func withLaterOriginal(s *surveytest.Site) {
+	for i, r := range []*mounted.Report{s.B.Files, s.Files} {
+		entry := r.Trees[confPath].Entries["."]
+		entry.Modified = time.Unix(int64(i+1), 0)
+		r.Trees[confPath].Entries["."] = entry
+	}
+}
+
+func withLargeOriginal(s *surveytest.Site) {
+	tree := s.Files.Trees[confPath]
+	tree.TooLarge = true
+	s.Files.Trees[confPath] = tree
+}
+
 func withHiddenDirectory(s *surveytest.Site) {
 	s.B.Files.Parents["/srv/app"] = mounted.Entry{Kind: mounted.Special, Unreadable: true}
 	s.B.Files.Trees[confPath].Entries["."] = s.B.Files.Parents["/srv/app"]
-}
-
-func withWriter(s *surveytest.Site) {
-	surveytest.StartContainer(s.B, "editor", survey.Mount{Source: "/srv", RW: true})
-	s.B.Files.Writable = []string{"/srv"}
 }
 
 func TestFileChecks(t *testing.T) {
@@ -113,6 +108,10 @@ func TestFileChecks(t *testing.T) {
 		},
 		{name: "unreadable here", steps: steps{withoutSudo, withUnreadableOriginal}, refusal: "here: echo 'deploy ALL="},
 		{name: "copied by hand", steps: steps{withoutSudo, withUnreadableOriginal, withCopy}, warning: "you may not read"},
+		{name: "unreadable and edited", steps: steps{withoutSudo, withUnreadableOriginal, withCopy, withLaterOriginal}, refusal: "b needs files"},
+		{name: "unreadable there and outdated", steps: steps{withoutSudo, withUnreadableCopy, withLaterOriginal}, refusal: "cannot update it"},
+		{name: "too large and edited", steps: steps{withCopy, withLaterOriginal, withLargeOriginal}, refusal: "copy it yourself"},
+		{name: "too large and copied by hand", steps: steps{withCopy, withLargeOriginal}},
 		{name: "hidden there", steps: steps{withoutSudo, withHiddenDirectory}, refusal: "b: the login may not read"},
 		{name: "exposed at first", steps: steps{withClosedParent}, refusal: "ssh -T -o RemoteCommand=none b 'chmod go-rwx /srv'"},
 		{
@@ -120,7 +119,6 @@ func TestFileChecks(t *testing.T) {
 			warning: "ssh -T -o RemoteCommand=none b 'sudo chmod go-rwx /srv'",
 		},
 		{name: "missing here", steps: steps{withCopy, withoutOriginal}, refusal: "| tar -C /srv/app -xpf - ./conf"},
-		{name: "a writer", steps: steps{withCopy, withWriter}, warning: "container app-editor-1 may write"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			s := surveytest.NewSite()
@@ -139,5 +137,22 @@ func TestFileChecks(t *testing.T) {
 				t.Errorf("the warnings are %q, want %q", got, test.warning)
 			}
 		})
+	}
+}
+
+func TestMissingPersonalPath(t *testing.T) {
+	const path = "/home/alice/site"
+
+	p := surveytest.Place(t, projecttest.Load(t, `services: {web: {image: x, volumes: ["`+path+`:/site"]}}`), "a;b web")
+	s := surveytest.NewSite()
+	s.LocalPaths = map[string]survey.PathKind{path: survey.Missing}
+	s.B.Paths = s.LocalPaths
+
+	for _, personal := range [][]string{nil, {path}} {
+		p.Checkout.PersonalPaths = personal
+		checked := New(p, s.Survey, plan.Request{}).CheckPaths(s.B, []string{"web"}, nil)
+		if err := checked.Err(); (err == nil) != (personal == nil) {
+			t.Errorf("with the personal paths %v, the refusal is %v", personal, err)
+		}
 	}
 }

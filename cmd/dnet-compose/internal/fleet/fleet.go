@@ -74,8 +74,10 @@ type Config struct {
 	// RunsUsersExecs is true if the command runs the user's programs in containers, and not only Compose's hooks.
 	RunsUsersExecs bool
 
-	// ReadTracking is mounted.ReadTracking on this machine.
-	ReadTracking func(ctx context.Context, directory string, roots []string) mounted.Tracking
+	// ReadListings is mounted.ReadListings on this machine.
+	ReadListings func(context.Context, mounted.ListingQuery) map[string]mounted.Listing
+	// ListOtherTargetsFiles returns the paths in the checkout of the env files and secrets that only other targets use.
+	ListOtherTargetsFiles func(context.Context) []string
 	// MachineID identifies this machine. If that deploys in place, the fleet replaces it with the daemon's ID.
 	MachineID func() string
 	// Memory is where this machine remembers the data of the projects that it has deployed.

@@ -28,6 +28,7 @@ func Rebase(path, from, to string) (_ string, isBelow bool) {
 func (r *Report) MarkAsRelocated() {
 	r.isRelocated = true
 	r.Ancestors = nil
+	r.owner = r.Parents[r.Directory].UID
 
 	maps.DeleteFunc(r.Parents, func(path string, _ Entry) bool { return !Below(path, r.Directory) })
 	r.Parents[r.Directory] = Entry{Kind: Directory, Mode: privateMode}
@@ -125,4 +126,31 @@ func PrivateFiles(project, host *Report, root string) map[string]Entry {
 	}
 
 	return private
+}
+
+// CompareEmpty returns the changes that create a checkout's empty directory on a host that lacks it. An owner or a mode that the
+// user has set for a container stays.
+func CompareEmpty(project, host *Report, root string) Difference {
+	const writableByAll = 0o002
+
+	open := *host
+	open.Writable = nil
+	open.Trees = map[string]Tree{root: {Real: host.Trees[root].Real}} // without the records of a deleted directory
+
+	c := newComparison(project, &open, root)
+	for _, name := range sortedNames(c.projectTree) {
+		entry, original := c.projectTree.Entries[name], project.Trees[root].Entries[name]
+		if original.UID != project.owner && original.UID != 0 {
+			entry.UID, entry.GID = original.UID, original.GID
+		}
+		if original.Mode&writableByAll != 0 {
+			entry.Mode = original.Mode
+		}
+
+		c.projectTree.Entries[name] = entry
+		c.compareEntry(name)
+	}
+	c.addParents()
+
+	return c.Difference
 }

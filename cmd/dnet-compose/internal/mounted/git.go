@@ -66,7 +66,7 @@ func (r repository) command(ctx context.Context, args ...string) *exec.Cmd {
 // isUnrelatedTo reports whether a directory is inside the work tree, but has no tracked file. That is so for a project
 // that only happens to be in a versioned home directory.
 func (r repository) isUnrelatedTo(ctx context.Context, directory string) bool {
-	if Below(r.top, directory) { // the work tree is the directory itself, or lies inside it
+	if directory = Resolve(directory); Below(r.top, directory) { // the work tree is the directory itself, or lies inside it
 		return false
 	}
 	out, err := r.command(ctx, "--literal-pathspecs", "ls-files", "--", directory).Output()
@@ -104,9 +104,9 @@ func (r repository) addIgnored(ctx context.Context, paths []string, ignored map[
 	return nil
 }
 
-// addIgnoredWithoutRepository is addIgnored for a directory that has .gitignore files, but no repository. Git needs
+// withEmptyRepository calls use for a directory that has .gitignore files, but no repository. Git needs
 // one, so it gets an empty, temporary one.
-func addIgnoredWithoutRepository(ctx context.Context, directory string, paths []string, ignored map[string]bool) error {
+func withEmptyRepository(ctx context.Context, directory string, use func(repository) error) error {
 	empty, err := os.MkdirTemp("", "dnet-compose-git-")
 	if err != nil {
 		return err
@@ -116,8 +116,17 @@ func addIgnoredWithoutRepository(ctx context.Context, directory string, paths []
 	if err := (repository{top: empty}).command(ctx, "init", "--bare", "--template=").Run(); err != nil {
 		return err
 	}
-	repo := repository{top: directory, options: []string{"--git-dir=" + empty, "--work-tree=" + directory}}
-	return repo.addIgnored(ctx, paths, ignored)
+	return use(repository{top: directory, options: []string{"--git-dir=" + empty, "--work-tree=" + directory}})
+}
+
+// explainGitError returns the first line of Git's message in place of its exit status.
+func explainGitError(err error) error {
+	if exit, hasExited := errors.AsType[*exec.ExitError](err); hasExited && len(exit.Stderr) > 0 {
+		reason, _, _ := strings.Cut(string(exit.Stderr), "\n")
+		return errors.New(reason)
+	}
+
+	return err
 }
 
 // listBlobs returns the versions that the files below some roots have had up to the checked-out commit, newest first.

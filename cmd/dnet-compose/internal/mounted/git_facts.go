@@ -17,6 +17,8 @@ type gitFacts struct {
 	committed map[fileVersion]bool
 	// untracked is the set of paths that a fresh clone lacks although nobody has deleted them.
 	untracked map[string]bool
+	// ignored is the set of the hosts' copies in a mount of the whole directory that Git ignores.
+	ignored map[string]bool
 }
 
 // gitQuestion is a host's file that a deployment would delete or replace, and for which only Git can tell whether
@@ -25,7 +27,7 @@ type gitQuestion struct {
 	fileVersion
 	// isDeleted is true if the project lacks the file. The question is then whether Git tracks it.
 	isDeleted bool
-	// isForeign is true if another checkout has deployed the version. The question is then whether it was committed.
+	// isForeign is true if another checkout has deployed the version, or dnet has not. The question is then whether it was committed.
 	isForeign bool
 }
 
@@ -33,6 +35,7 @@ type gitQuestion struct {
 // It runs Git only for a file that comes from another checkout or directory. If Git fails, that file is protected.
 func (r *Report) AskGit(ctx context.Context, hosts ...*Report) {
 	r.git = gitFacts{committed: map[fileVersion]bool{}, untracked: map[string]bool{}}
+	r.git.ignored = r.findIgnored(ctx, r.listDroppedCopies(hosts))
 
 	byWorkTree := map[string][]gitQuestion{}
 	for question := range r.collectGitQuestions(hosts) {
@@ -50,6 +53,59 @@ func (r *Report) AskGit(ctx context.Context, hosts ...*Report) {
 	}
 }
 
+// listDroppedCopies returns the paths in the project of the hosts' copies that a mount of the whole directory lacks.
+func (r *Report) listDroppedCopies(hosts []*Report) (paths []string) {
+	for _, host := range hosts {
+		for root, hostTree := range host.Trees {
+			tree := r.Trees[root]
+			for name, onHost := range hostTree.Entries {
+				if tree.IsWhole && onHost.isCopy() && tree.Entries[name].isMissing() {
+					paths = append(paths, filepath.Join(tree.Real, name))
+				}
+			}
+		}
+	}
+
+	return paths
+}
+
+// findIgnored returns the set of those paths in the project that Git ignores, as far as Git answers.
+func (r *Report) findIgnored(ctx context.Context, paths []string) map[string]bool {
+	byWorkTree := map[string][]string{}
+	for _, path := range paths {
+		top := findWorkTree(path)
+		byWorkTree[top] = append(byWorkTree[top], path)
+	}
+
+	ignored := map[string]bool{}
+	for top, inWorkTree := range byWorkTree {
+		if repo := openRepository(top, r.Directory); top != "" && !repo.isUnrelatedTo(ctx, r.Directory) {
+			_ = repo.addIgnored(ctx, inWorkTree, ignored)
+		} else {
+			_ = r.readIgnoreFiles(ctx, inWorkTree, ignored)
+		}
+	}
+
+	return ignored
+}
+
+// ForgetIgnoredRemovals keeps Tree.ListEdits from naming the deleted files that Git ignores.
+func (r *Report) ForgetIgnoredRemovals(ctx context.Context) {
+	for _, tree := range r.Trees {
+		var paths []string
+		for _, name := range tree.listRemoved() {
+			paths = append(paths, filepath.Join(tree.Real, name))
+		}
+
+		ignored := r.findIgnored(ctx, paths)
+		for _, path := range paths {
+			if name := relative(tree.Real, path); ignored[path] || isGitInternal(name) {
+				delete(tree.Marks, name)
+			}
+		}
+	}
+}
+
 // collectGitQuestions returns the set of copied files on the hosts that differ from the project's, and that either come
 // from another checkout, or come from another directory of this checkout and are missing in the present one.
 func (r *Report) collectGitQuestions(hosts []*Report) map[gitQuestion]bool {
@@ -62,7 +118,8 @@ func (r *Report) collectGitQuestions(hosts []*Report) map[gitQuestion]bool {
 			}
 
 			for name, onHost := range hostTree.Entries {
-				if !onHost.isCopy() || onHost.sameContent(projectTree.Entries[name]) {
+				isUnrecorded := len(hostTree.Marks[name]) == 0 && projectTree.Entries[name].exists()
+				if !onHost.hasContent() || onHost.sameContent(projectTree.Entries[name]) || (!isUnrecorded && !hostTree.hasRecordedContent(name)) {
 					continue
 				}
 
@@ -70,7 +127,7 @@ func (r *Report) collectGitQuestions(hosts []*Report) map[gitQuestion]bool {
 				question := gitQuestion{
 					fileVersion: fileVersion{path: filepath.Join(projectTree.Real, name), version: onHost.version()},
 					isDeleted:   projectTree.Entries[name].isMissing(),
-					isForeign:   origin == fromOtherCheckout,
+					isForeign:   origin == fromOtherCheckout || (isUnrecorded && !onHost.Unchanged),
 				}
 				if question.isForeign || (question.isDeleted && origin == fromOtherDirectory) {
 					out[question] = true
@@ -95,7 +152,7 @@ func deletedPaths(questions []gitQuestion) (out []string) {
 func (r *Report) askGit(ctx context.Context, top string, questions []gitQuestion) error {
 	repo := openRepository(top, r.Directory)
 	if top == "" || repo.isUnrelatedTo(ctx, r.Directory) {
-		return r.readIgnoreFiles(ctx, deletedPaths(questions))
+		return r.readIgnoreFiles(ctx, deletedPaths(questions), r.git.untracked)
 	}
 
 	if err := repo.addIgnored(ctx, deletedPaths(questions), r.git.untracked); err != nil {
@@ -138,9 +195,9 @@ func (r *Report) mountsIn(top string) (out []string) {
 	return out
 }
 
-// readIgnoreFiles adds the paths that the project's .gitignore files match to r.git.untracked. It is for a project
+// readIgnoreFiles adds the paths that the project's .gitignore files match to the set ignored. It is for a project
 // without a repository, as "git archive" leaves it, and runs Git only if there is such a file.
-func (r *Report) readIgnoreFiles(ctx context.Context, paths []string) error {
+func (r *Report) readIgnoreFiles(ctx context.Context, paths []string, ignored map[string]bool) error {
 	hasRules := func(directory string) bool {
 		return Below(directory, r.Directory) && describe(filepath.Join(directory, ".gitignore")).exists()
 	}
@@ -148,5 +205,5 @@ func (r *Report) readIgnoreFiles(ctx context.Context, paths []string) error {
 	if !slices.ContainsFunc(paths, hasRulesAbove) {
 		return nil
 	}
-	return addIgnoredWithoutRepository(ctx, r.Directory, paths, r.git.untracked)
+	return withEmptyRepository(ctx, r.Directory, func(repo repository) error { return repo.addIgnored(ctx, paths, ignored) })
 }

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/docker/libnetwork/internal/kernel/fileid"
 	"github.com/docker/libnetwork/internal/kernel/filelock"
 	"github.com/docker/libnetwork/internal/util/durable"
 )
@@ -38,7 +39,13 @@ type fileRecord struct {
 	Source string `json:"source"`
 	// Marks says which checkouts have had this version and earlier ones. The lists of 0.7.0 have none.
 	Marks []Mark `json:"marks,omitempty"`
+	// Changed is when the file has last been written, or a file below it deleted. A container that has started earlier may have
+	// read the old version.
+	Changed time.Time `json:"changed,omitzero"`
 }
+
+// isSettled reports whether no change of the file has been interrupted.
+func (r fileRecord) isSettled() bool { return len(r.Host) == 1 }
 
 // isOriginal reports whether the file belongs to a checkout on this host.
 func (r fileRecord) isOriginal() bool {
@@ -122,10 +129,44 @@ func (s *Store) lockList(ctx context.Context, directory string) (*filelock.Lock,
 	return filelock.Acquire(ctx, s.listPath(directory)+".lock")
 }
 
+// annotate completes a scanned tree: it adds each file's marks and each directory's identity, and sets Unchanged for
+// the entries whose fingerprint is still one that the list has recorded. It also adds the marks of the files that are gone.
+func (l *checksumList) annotate(tree Tree, skipped []string) Tree {
+	tree.Marks = map[string][]Mark{}
+	tree.Identities = map[string]string{}
+	records := l.listRecordsBelow(tree.Real)
+
+	for name, entry := range tree.Entries {
+		if entry.Kind == Directory {
+			tree.Identities[name] = fileid.Of(filepath.Join(tree.Real, name))
+		}
+
+		record := records[name]
+		if !entry.Unreadable && slices.Contains(record.Host, entry.fingerprint()) {
+			entry.Unchanged = true
+			entry.Source = record.Source
+			tree.Entries[name] = entry
+		}
+		if entry.Unchanged || record.isSettled() { // after an interrupted change, it is unknown which version was edited
+			tree.Marks[name] = record.Marks
+		}
+	}
+
+	skipped = selectInside(tree.Real, skipped)
+	for name, record := range records {
+		path := filepath.Join(tree.Real, name)
+		if tree.Entries[name].isMissing() && record.isSettled() && !belowAny(path, skipped) && describe(path).isMissing() {
+			tree.Marks[name] = record.Marks
+		}
+	}
+
+	return tree
+}
+
 // recordEqual carries out a batch's Record changes: it notes in the list of checksums that these files already equal
 // the project's.
 func (s *Store) recordEqual(b Batch) error {
-	if !slices.ContainsFunc(b.Changes, func(c Change) bool { return c.Operation == Record }) {
+	if len(b.Edited)+len(b.Forgotten) == 0 && !slices.ContainsFunc(b.Changes, func(c Change) bool { return c.Operation == Record }) {
 		return nil
 	}
 
@@ -146,7 +187,28 @@ func (s *Store) recordEqual(b Batch) error {
 			checksums.recordIntent(change)
 		}
 	}
+	for _, path := range b.Forgotten {
+		delete(checksums.Files, pathKey(path))
+	}
+	for _, path := range b.Edited {
+		if describe(path).isMissing() {
+			delete(checksums.Files, pathKey(path))
+		}
+		checksums.noteChange(path)
+	}
+
 	return s.writeList(b.Directory, checksums)
+}
+
+// noteChange stores the present time for a changed file, or for the nearest recorded directory above a deleted one.
+func (l *checksumList) noteChange(path string) {
+	for _, candidate := range append([]string{path}, ancestorsOf(path)...) {
+		if record, isRecorded := l.Files[pathKey(candidate)]; isRecorded {
+			record.Changed = time.Now()
+			l.Files[pathKey(candidate)] = record
+			return
+		}
+	}
 }
 
 // forgetDeletedOriginals drops the records of files that the user has deleted from a checkout on this host.
@@ -164,9 +226,13 @@ func (l *checksumList) recordIntent(c Change) {
 		Host:   []string{c.Was.fingerprint()}, // the versions that the host may have
 		Source: c.Was.Source,                  // the project's version; after a Write, recordDone updates it
 		Marks:  l.Files[pathKey(c.Path)].Marks,
+
+		Changed: l.Files[pathKey(c.Path)].Changed,
 	}
 
-	switch c.Operation { // a Delete has no new version to add
+	switch c.Operation {
+	case Delete:
+		record.Host = append(record.Host, c.Is.fingerprint())
 	case Write:
 		record.Host = append(record.Host, c.Is.fingerprint())
 		if c.Is.Kind == Directory { // it has another mode until its files are in place

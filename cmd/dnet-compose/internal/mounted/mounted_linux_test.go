@@ -86,6 +86,10 @@ func (p *pair) compare(root string) (Batch, Difference) {
 	if Copies(project, host, root) {
 		d = Compare(project, host, root)
 		p.summary = p.checkSummary(project, root, d)
+
+		// A conflict is left as it is, as without --overwrite-files.
+		d.Kept = slices.Sorted(slices.Values(slices.Concat(d.Kept, d.Conflicts, d.Obstacles)))
+		d.Changes = slices.DeleteFunc(d.Changes, func(c Change) bool { return c.SetsAside })
 	}
 	return p.newBatch(d), d
 }

@@ -14,6 +14,9 @@ import (
 // pinFile is in a version's directory for as long as the version is pinned.
 const pinFile = "pin"
 
+// omittedTarget is the target of the link that stands for a container's own version of a file, in the pin of a writable mount.
+const omittedTarget = TemporaryPrefix + "omitted"
+
 func (s *Store) versionDirectory(project, version string) string {
 	return filepath.Join(s.projectState(project), pinnedSubdir, fileName(version))
 }
@@ -22,6 +25,38 @@ func (s *Store) versionDirectory(project, version string) string {
 // in its place. The copy has only empty mount points for the skipped paths, and stays until Unpin. If the version
 // already has a copy of the mount, Pin returns that one. The caller must hold the project's lock.
 func (s *Store) Pin(project, version, root string, skipped []string) (string, error) {
+	return s.pinTree(project, version, root, func() (Tree, error) {
+		tree := scanTree(Resolve(root), s.skippedPaths(skipped), MaxFiles, MaxBytes)
+		maps.Copy(tree.Entries, findHoles(root, skipped)) // adds the empty mount points
+
+		return tree, nil
+	})
+}
+
+// pinShared is Pin for a mount to which containers write. The copy has only dnet's own files, and no container mounts it.
+func (s *Store) pinShared(set PinSet, version, root string) (string, error) {
+	return s.pinTree(set.Project, version, root, func() (Tree, error) {
+		checksums, err := s.readList(Resolve(set.Directory))
+		if err != nil {
+			return Tree{}, err
+		}
+
+		tree := checksums.scanRecorded(Resolve(root), nil, s.skippedPaths(set.Skipped))
+		for name := range tree.Marks {
+			if tree.Entries[name].Kind != Directory && !tree.hasRecordedContent(name) && tree.Entries[filepath.Dir(name)].Kind == Directory {
+				tree.Entries[name] = Entry{Kind: Link, Sum: omittedTarget, UID: defaultID, GID: defaultID}
+			}
+		}
+		if !tree.hasRecordedContent(".") && tree.Entries["."].Kind != Directory {
+			return Tree{}, nil
+		}
+
+		return tree, nil
+	})
+}
+
+// pinTree implements Pin. It keeps nothing if scan returns the zero Tree.
+func (s *Store) pinTree(project, version, root string, scan func() (Tree, error)) (string, error) {
 	directory := s.versionDirectory(project, version)
 	if err := durable.MkdirAll(directory, 0o700); err != nil {
 		return "", err
@@ -37,9 +72,11 @@ func (s *Store) Pin(project, version, root string, skipped []string) (string, er
 		return path, nil
 	}
 
-	tree := scanTree(Resolve(root), s.skippedPaths(skipped), MaxFiles, MaxBytes)
-	maps.Copy(tree.Entries, findHoles(root, skipped)) // adds the empty mount points
-	if err := copyTree(path, tree, s.findEarlierCopy(project, root)); err != nil {
+	tree, err := scan()
+	if err == nil && tree.Real != "" {
+		err = copyTree(path, tree, s.findEarlierCopy(project, root))
+	}
+	if err != nil {
 		return "", fmt.Errorf("keep a copy of %q: %w", root, err)
 	}
 	return path, nil

@@ -59,7 +59,7 @@ func (t Tree) takeRecords(records map[string]Change) (runs []RecordRun) {
 		path := filepath.Join(t.Real, name)
 
 		var record *RecordAttributes
-		if change, isRecorded := records[path]; isRecorded {
+		if change, isRecorded := records[path]; isRecorded && change.Was.fingerprint() == t.Entries[name].fingerprint() {
 			record = &RecordAttributes{Mode: change.Is.Mode, UID: change.Is.UID, GID: change.Is.GID, Mark: change.Mark}
 			record.Mark.Version = ""
 			delete(records, path)

@@ -10,8 +10,9 @@ const defaultID = -1
 
 // Denied lists what the logins may not do, by reason.
 type Denied struct {
-	// Read lists the project's files that the host lacks, and that the deploying login may not read.
-	Read []string
+	// Read lists the project's files that the host needs, and that the deploying login may not read. Update lists the host's
+	// files that are out of date, and that its login may not read.
+	Read, Update []string
 	// CompareHere and CompareThere list the files that stay as they are, because the login of the deploying host, or
 	// that of the other host, may not read them.
 	CompareHere, CompareThere []string

@@ -1,6 +1,9 @@
 package mounted
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
 
 // SourceQuery asks a host about the sources of some mounts, and whether running containers still have them mounted.
 type SourceQuery struct {
@@ -25,26 +28,40 @@ type Sources struct {
 	// Replaced has the uses whose source was replaced after the container had started. The container still sees the
 	// old file or directory, which the entry describes. It is Unreadable unless the login may enter the container.
 	Replaced map[Use]Entry
+	// LastChanges has the latest change that dnet has made or noted at or below each root.
+	LastChanges map[string]LastChange
+}
+
+// LastChange is the time at which a file has changed, by the clock of its host. The name is relative to the mount.
+type LastChange struct {
+	Name string
+	Time time.Time
 }
 
 // DescribeSources describes the sources of mounts as they are now, and the replaced sources that running containers
 // still see. It changes nothing.
 func (s *Store) DescribeSources(q SourceQuery) Sources {
-	sources := Sources{Entries: map[string]Entry{}, Replaced: map[Use]Entry{}}
+	sources := Sources{Entries: map[string]Entry{}, Replaced: map[Use]Entry{}, LastChanges: map[string]LastChange{}}
 
-	var stamps map[string]stamp
-	if checksums, err := s.readList(Resolve(q.Directory)); err == nil { // without the list, a file's own time must do
-		stamps = checksums.Mounts
+	checksums, err := s.readList(Resolve(q.Directory))
+	if err != nil { // without the list, a file's own time must do
+		checksums = &checksumList{}
 	}
 
 	for _, root := range q.Roots {
+		for name, record := range checksums.listRecordsBelow(Resolve(root)) {
+			if record.Changed.After(sources.LastChanges[root].Time) {
+				sources.LastChanges[root] = LastChange{Name: name, Time: record.Changed}
+			}
+		}
+
 		entry := describeSource(Resolve(root))
 		if entry.isMissing() {
 			continue
 		}
 
 		// A file that was rewritten with the same contents keeps the time of its last real change.
-		last := stamps[pathKey(root)]
+		last := checksums.Mounts[pathKey(root)]
 		if last.Identity == entry.fingerprint() && last.Replaced.Before(entry.Modified) {
 			entry.Modified = last.Replaced
 		}

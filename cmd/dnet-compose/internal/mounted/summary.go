@@ -128,7 +128,7 @@ func (t Tree) summarize(known Checksums) Tree {
 		}
 	}
 
-	short := Tree{Real: t.Real, Entries: maps.Clone(t.Entries), Marks: maps.Clone(t.Marks)}
+	short := Tree{Real: t.Real, Entries: maps.Clone(t.Entries), Marks: maps.Clone(t.Marks), Occupied: t.Occupied, HasOthers: t.HasOthers}
 	for _, name := range t.listBuckets(len(known), summary.includes) {
 		run := t.describeRun(name)
 		if last := len(summary.Runs) - 1; last >= 0 && summary.Runs[last].hasSameAttributes(run) {

@@ -34,3 +34,15 @@ type PrivateFile struct {
 
 // Describe implements Action.
 func (CheckReaders) Describe() (string, []string) { return "", nil }
+
+// CheckLateWrites looks at the writable mounts of the containers that have stopped only after their successors had started. It
+// fails if they have written to a replaced file, or to one of the mounts in Left, which no container has any more.
+type CheckLateWrites struct {
+	Host string
+	Left []string
+	// HoldsFiles is true if the host may hold replaced files.
+	HoldsFiles bool
+}
+
+// Describe implements Action.
+func (a CheckLateWrites) Describe() (string, []string) { return a.Host, nil }

@@ -46,6 +46,8 @@ type Placeholder struct {
 // MoveData stops services, and copies their data to their new host. The move is complete when the record says so. Until
 // then the originals are live, and a plain "up" refuses.
 type MoveData struct {
+	// Left is like Remove.Left.
+	Left         []string
 	From, To     string
 	Services     []string
 	Data         []Data

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fileplan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
@@ -95,7 +94,7 @@ func (p *planner) forecastRecreation(h *survey.Facts, service string, container 
 		reasons = append(reasons, "its image has changed")
 	}
 	if p.overrides.HasOldMounts(h, service, container) {
-		reasons = append(reasons, fileplan.DescribeOldMounts(p.project, h, service, container))
+		reasons = append(reasons, p.files.DescribeOldMounts(h, service, container))
 	}
 	if hasOldNetworkOrVolume(p.project, service, container, p.networks.Bridges[h.Name]) {
 		reasons = append(reasons, "it gets another network or volume")

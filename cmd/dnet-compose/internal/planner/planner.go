@@ -117,6 +117,7 @@ func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 	if r.Kind == plan.Restore { // the earlier versions may need the old policies, and a later up the newer images
 		planner.Add(plan.ConfirmDeployment{})
 		planner.planFinalSupersessions()
+		planner.Add(planner.files.PlanLateChecks()...)
 		return &planner.Plan
 	}
 
@@ -125,6 +126,7 @@ func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 	planner.planFinalSupersessions()
 	planner.Include(planner.networks.PlanFinalPolicies(planner.leavesOutHost()))
 	planner.Add(planner.images.PlanRetirement(r.Services)...)
+	planner.Add(planner.files.PlanLateChecks()...)
 
 	return &planner.Plan
 }
@@ -266,7 +268,10 @@ func (p *planner) reachableHostsOf(service string) []*survey.Facts {
 	return p.HostsOf(p.project, service)
 }
 
-func (p *planner) planFiles(services []string) { p.Include(p.files.PlanFiles(services)) }
+func (p *planner) planFiles(services []string) {
+	p.files.Moves = p.data.Moves
+	p.Include(p.files.PlanFiles(services))
+}
 
 func (p *planner) planInstallFiles(step project.Step) { p.Add(p.files.PlanInstallFiles(step)...) }
 

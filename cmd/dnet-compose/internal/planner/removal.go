@@ -32,7 +32,7 @@ func (p *planner) planRemovals(services []string) {
 	for _, h := range slices.Backward(p.ListedHosts()) {
 		if leaving := p.FindLeavingServices(p.project, h, services); len(leaving) > 0 {
 			p.planAwaitHealth(leaving)
-			p.Add(plan.Remove{Host: h.Name, Services: leaving})
+			p.Add(plan.Remove{Host: h.Name, Services: leaving, Left: p.files.ListLeftMounts(h, leaving)})
 		}
 	}
 }

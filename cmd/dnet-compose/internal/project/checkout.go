@@ -34,8 +34,8 @@ type Checkout struct {
 	ComposeFiles []string
 	// Private lists the files that a mount of the whole directory leaves out, besides the services' env files and secrets.
 	Private []string
-	// Home is the user's home directory, which the hosts do not have.
-	Home string
+	// PersonalPaths lists the mounts outside the project that depend on the user's home directory, or on the checkout's place.
+	PersonalPaths []string
 }
 
 // DirectoryLine returns a line for compose.hosts that suggests a directory for a project.
@@ -206,9 +206,9 @@ func (p *Project) moveServicePaths(s types.ServiceConfig) servicePaths {
 	return moved
 }
 
-// privatePaths returns the paths on the hosts of the checkout's files that hold any service's variables and secrets.
+// PrivatePaths returns the paths on the hosts of the checkout's files that hold any service's variables and secrets.
 // A mount of the whole directory leaves them out. A file that is mounted by its name, or with a subdirectory, is copied.
-func (p *Project) privatePaths() []string {
+func (p *Project) PrivatePaths() []string {
 	candidates := slices.Clone(p.Checkout.Private)
 	if len(candidates) == 0 {
 		return nil

@@ -47,6 +47,8 @@ type Executor struct {
 	changedServices []string
 	// gotFiles lists, by the ID of the host, the services whose mounted files are in place there.
 	gotFiles map[string][]string
+	// awaitingStop has, by the ID of the host, the files that its next step installs.
+	awaitingStop map[string]*plan.InstallFiles
 	// recreated lists the replicas whose containers Compose has replaced.
 	recreated []project.Replica
 	// stoppedForMove lists the replicas that were stopped so that their data could be copied.
@@ -85,6 +87,7 @@ func NewExecutor(planned *plan.Plan, config Config) *Executor {
 
 	e := &Executor{Config: config, overrides: planned.Overrides, gotFiles: map[string][]string{}}
 	e.successions = planned.Successions
+	e.awaitingStop = map[string]*plan.InstallFiles{}
 	e.Images = delivery.NewProvider(e.Compose, e.Project, e.Fleet, e.Options)
 	e.watcher = health.NewWatcher(e.Project, e.Fleet, planned.Readiness, e.Options)
 

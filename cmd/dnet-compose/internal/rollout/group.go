@@ -68,7 +68,9 @@ func (e *Executor) prepareRuns(ctx context.Context, steps []plan.Start) ([]*step
 			named:        e.findServicesToName(step, e.recreated),
 			protected:    e.findProtected(step),
 			sharesOutput: len(steps) > 1,
+			install:      e.awaitingStop[h.ID],
 		})
+		delete(e.awaitingStop, h.ID)
 	}
 
 	return runs, nil
@@ -106,6 +108,7 @@ func (e *Executor) runAndWatch(ctx context.Context, runs []*stepRun) error {
 	stopped := e.watcher.ForgetStopped()
 	var changed bool
 	for i, run := range runs {
+		e.noteInstalled(run)
 		changed = e.watchStep(run, stopped) || changed
 		if errs[i] != nil {
 			e.HasFailedStep = e.HasFailedStep || !run.isUnread

@@ -64,6 +64,9 @@ func (e *Executor) moveData(ctx context.Context, action plan.MoveData) error {
 	if err := m.stopContainers(ctx, oldContainers); err != nil {
 		return errors.Join(err, m.giveUp(ctx, oldContainers))
 	}
+	if err := e.checkNothingSaved(ctx, m.from, action.Left); err != nil {
+		return errors.Join(err, m.giveUp(ctx, oldContainers))
+	}
 
 	// Unlike ctx, signals.stop ends at the first signal. The copy can take hours, and can be given up without harm.
 	if err := m.copyAll(e.Signals.Stop); err != nil {

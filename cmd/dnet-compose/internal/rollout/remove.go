@@ -18,15 +18,21 @@ import (
 )
 
 // removeServices stops and removes the containers of some services on a host. Their volumes stay.
-func (e *Executor) removeServices(ctx context.Context, h *fleet.Host, services []string) error {
+func (e *Executor) removeServices(ctx context.Context, h *fleet.Host, action plan.Remove) error {
+	services := action.Services
+
 	// Go no further if a container from an earlier step has failed since it was found ready.
 	if err := e.watcher.Recheck(ctx); err != nil {
 		return err
 	}
 
 	e.markChanged(h, services...)
+	old := h.ContainersOf(e.Project, services...)
 	if err := e.stopForRemoval(ctx, h, services); err != nil {
 		return err
+	}
+	if err := e.checkNothingSaved(ctx, h, action.Left); err != nil {
+		return errors.Join(err, startAgain(ctx, h, old))
 	}
 	if err := e.Compose.Run(ctx, h, "rm", []string{"--force"}, services); err != nil {
 		return err

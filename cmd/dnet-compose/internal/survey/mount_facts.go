@@ -51,11 +51,11 @@ type MountFacts struct {
 }
 
 // IsStale reports whether a container was created or started with other mount sources than the wanted ones. checksum is
-// that of the wanted files, or "" if there is none.
-func (f MountFacts) IsStale(container Container, wanted map[string]mounted.Entry, checksum string) bool {
+// that of the wanted files, or "" if there is none. The label may also have the checksum former.
+func (f MountFacts) IsStale(container Container, wanted map[string]mounted.Entry, checksum, former string) bool {
 	labelChecksum, _ := container.parseMountLabel()
 	hasChecksums := labelChecksum != "" && checksum != ""
-	if hasChecksums && labelChecksum != checksum {
+	if hasChecksums && labelChecksum != checksum && labelChecksum != former {
 		return true
 	}
 

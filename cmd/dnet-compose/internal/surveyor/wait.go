@@ -40,9 +40,7 @@ func (s *surveyor) readContainers(ctx context.Context, h *fleet.Host) error {
 }
 
 // needsOtherProjects reports whether the command must know the containers of other projects, which may hold a port, a name, an
-// image or data, or write to a mount.
+// image or data.
 func (s *surveyor) needsOtherProjects() bool {
-	comparesFiles := len(s.project.CopiedMounts(s.want.Files)) > 0
-
-	return s.want.Lock || s.want.Cluster || s.want.Data || comparesFiles
+	return s.want.Lock || s.want.Cluster || s.want.Data
 }

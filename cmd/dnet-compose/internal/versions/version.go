@@ -70,7 +70,7 @@ type Port struct {
 	Protocol  string `json:"protocol"`
 }
 
-// Mount is a read-only mount whose files are rolled back with the service.
+// Mount is a mount whose files are rolled back with the service.
 type Mount struct {
 	Root    string `json:"root"`
 	Target  string `json:"target"`

@@ -1,0 +1,46 @@
+package mounted
+
+// Query asks a host about the mounts of a project. All paths are absolute.
+type Query struct {
+	Project string
+	// HostID is the value for Checkout.HostID. Only the deploying host needs it.
+	HostID    string
+	Directory string
+	// Copied and Compared are the sources of mounts.
+	Copied, Compared []string
+	// Mounts lists the sources of the copied mounts of all services, including those that the command leaves out.
+	Mounts []string
+	// Data lists the paths that are left out of a tree that contains them, such as the project's writable mounts.
+	Data []string
+	// Writable lists all paths that must not be written.
+	Writable []string
+
+	// Listed has the copied mounts of a checkout in which only the paths in Named count, and the other Mounts.
+	// Recorded has those of a host in which only these paths and the recorded files count.
+	Listed, Recorded, Named []string
+	// Sought asks whether some paths exist.
+	Sought []string
+
+	// StopsAtData asks only for the entries that decide Tree.HasOnlyCopies and Tree.HasCopies, which spares the checksums of
+	// a database.
+	StopsAtData bool
+	// OnlyChecksums asks only for each tree's Checksum, without the paths in Data.
+	OnlyChecksums bool
+	// Known has the checksums of the trees that the asking machine has, by their sources.
+	Known map[string]Checksums
+}
+
+// MapPaths returns the query with each path replaced. The keys of Known stay.
+func (q Query) MapPaths(replace func(path string) string) Query {
+	q.Directory = replace(q.Directory)
+
+	for _, list := range []*[]string{&q.Copied, &q.Compared, &q.Mounts, &q.Data, &q.Writable, &q.Listed, &q.Recorded, &q.Named, &q.Sought} {
+		var replaced []string
+		for _, path := range *list {
+			replaced = append(replaced, replace(path))
+		}
+		*list = replaced
+	}
+
+	return q
+}
