@@ -15,11 +15,14 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/test/binaries"
+	"github.com/docker/libnetwork/test/fixture/pages"
 	"github.com/docker/libnetwork/test/fixture/testhost"
 	"github.com/docker/libnetwork/test/stats"
 )
 
 var rounds = flag.Int("rounds", 10, "twice the rounds of BenchmarkGoalSite, and a quarter of those of BenchmarkGoalStartWithVIPs")
+
+var docs = flag.String("docs", "", "the `directory` of the manual, whose table BenchmarkGoalSite replaces")
 
 // nginxScript creates the image "nginx" from this machine's program, with a page of 20 kB. A client's connection
 // carries 20 requests.
@@ -135,6 +138,15 @@ func (c *siteCost) report(b *testing.B, name string, plain *siteCost) {
 	}
 }
 
+// tableRow returns the cost as a row of the manual's table.
+func (c *siteCost) tableRow(title string, plain *siteCost) string {
+	share := ""
+	if total := c.served[0] + c.served[1] + c.served[2]; total > 0 {
+		share = fmt.Sprintf("%.0f %%", 100*slices.Max(c.served[:])/total)
+	}
+	return fmt.Sprintf("| %s | %.2f | %.0f | %s |\n", title, (c.ticks/c.requests)/(plain.ticks/plain.requests), c.bytes/c.requests, share)
+}
+
 // BenchmarkGoalSite measures a request to nginx in front of an application, on three hosts: with clients at all hosts, with
 // all clients at one, and with prefer-local. The baseline is plain Compose on a host without dnet.
 func BenchmarkGoalSite(b *testing.B) {
@@ -185,6 +197,11 @@ func BenchmarkGoalSite(b *testing.B) {
 	near.report(b, "prefer-local", plain)
 	if bytes := near.bytes / near.requests; bytes >= goalLocalBytes {
 		b.Errorf("prefer-local: %.0f bytes between hosts for each request; the goal is under %d", bytes, goalLocalBytes)
+	}
+
+	if *docs != "" {
+		pages.ReplaceTable(b, *docs+"/performance.md", "| For each request | CPU time | Bytes between hosts | Busiest replica's share |\n|---|---|---|---|\n"+
+			atAll.tableRow("Clients at all hosts", plain)+atOne.tableRow("All clients at one host", plain)+near.tableRow("Clients at all hosts, with `prefer-local`", plain))
 	}
 }
 

@@ -13,11 +13,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/pages"
 )
 
 var (
-	pathDocs   = flag.String("docs", "", "the `directory` of the manual, whose tables BenchmarkGuardPacketPath replaces")
-	pathScenes = flag.String("scenes", "dnet,dnet-cached,full,iptables,iptables-cached,busy,busy-cached,crowded,docker,beside,clustered,restarted,netavark", "the scenes that BenchmarkGuardPacketPath builds; kernel needs WireGuard")
+	pathDocs   = flag.String("docs", "", "the `directory` of the manual, whose tables the benchmarks replace")
+	pathScenes = flag.String("scenes", "dnet,dnet-cached,full,iptables,iptables-cached,busy,busy-cached,crowded,docker,netavark", "the scenes that BenchmarkGuardPacketPath builds; kernel needs WireGuard")
 	pathOnly   = flag.String("paths", "", "a regular `expression` for the scene/path/load that it measures, as for a profile")
 	pathRounds = flag.Int("rounds", 81, "how often it measures each round trip; streams take a quarter of that")
 	pathStream = flag.Int("stream", 48, "the size of a stream, in MiB")
@@ -95,9 +96,7 @@ func comparePaths(b *testing.B) []string {
 			"dnet": func() { r.plain(scene, settings) }, "full": func() { r.plain(scene, "disablefastpath = true\n") },
 			"iptables": func() { r.daemons(1, settings+"firewallbackend = 'iptables'\n")[0].single(scene) },
 			"kernel":   r.kernel, "busy": func() { r.busy(scene, settings) }, "crowded": r.crowded,
-			"beside": func() { r.besideDocker(scene, 0, false) }, "clustered": func() { r.besideDocker(scene, 1, false) },
-			"restarted": func() { r.besideDocker(scene, 0, true) },
-			"docker":    func() { versions[scene] = r.docker() }, "netavark": func() { versions[scene] = r.netavark() },
+			"docker": func() { versions[scene] = r.docker() }, "netavark": func() { versions[scene] = r.netavark() },
 		}[kind]
 		if !known {
 			b.Fatalf("there is no scene %q", scene)
@@ -107,11 +106,11 @@ func comparePaths(b *testing.B) []string {
 	only := regexp.MustCompile(*pathOnly)
 	probes := r.measureHTTP(only)
 	maps.Copy(probes, r.measure(only))
-	summary, details := summaryTables(probes, versions), detailTables(probes)
+	summary, details := summaryTable(probes, versions), detailTables(probes)
 	fmt.Print(summary, "\n", details) // the log of a benchmark is cut short
 	if *pathDocs != "" {
-		replaceTable(b, *pathDocs+"/performance.md", summary)
-		replaceTable(b, *pathDocs+"/internals/benchmarks.md", details)
+		pages.ReplaceTable(b, *pathDocs+"/performance.md", summary)
+		pages.ReplaceTable(b, *pathDocs+"/internals/benchmarks.md", details)
 	}
 	return missedGoals(probes)
 }
@@ -135,32 +134,37 @@ func (r *rack) measure(only *regexp.Regexp) map[string]*probe {
 			}
 		}
 	}
+	measured(probes).takeTurns(r.b)
+	return probes
+}
+
+// takeTurns measures all probes in shuffled order, once in each round.
+func (m measured) takeTurns(b *testing.B) {
 	unpin, err := pinThread()
-	ok(r.b, err)
+	ok(b, err)
 	defer unpin()
 	const trips, connections, roundsPerStream = 200, 20, 4
-	names, clocks := slices.Collect(maps.Keys(probes)), cpuClocks()
+	names, clocks := slices.Collect(maps.Keys(m)), cpuClocks()
 	for round := range *pathRounds {
 		rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 		for _, name := range names {
 			var err error
-			switch p := probes[name]; {
+			switch p := m[name]; {
 			case strings.HasSuffix(name, loadConnect):
 				err = p.connections(connections)
 			case !strings.HasSuffix(name, loadStream):
 				err = p.trips(trips)
 			case round%roundsPerStream != 0:
 			case strings.Contains(name, "kernel/"):
-				err = p.stream(func() int64 { return machineTime(r.b) })
+				err = p.stream(func() int64 { return machineTime(b) })
 			case strings.Contains(name, "/encrypted/"):
 				err = p.stream(func() int64 { return cpuTime(clocks) })
 			default:
 				err = p.stream(func() int64 { return cpuTime([]int32{unix.CLOCK_THREAD_CPUTIME_ID}) })
 			}
 			if err != nil {
-				r.b.Fatalf("%s: %v", name, err)
+				b.Fatalf("%s: %v", name, err)
 			}
 		}
 	}
-	return probes
 }

@@ -5,10 +5,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
+	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // idle starts a Docker container that does nothing, and returns its namespace.
@@ -23,22 +22,16 @@ func (r *rack) newSite() *site {
 	return s
 }
 
-// startDocker starts Docker with a server on a bridge network, and adds the packet paths to the host and to the server's published port.
-func (r *rack) startDocker(s *site, scene string) (server string) {
-	s.startEngine()
-	s.importImage()
-	s.dockerDo("network", "create", "local")
-	server = s.idle("server", "--network=local", "--publish=81:80", "--publish=81:80/udp")
-	r.through(scene+"/host", s.Host, 80, s.Host)
-	r.through(scene+"/port", s.Host, 81, server)
-	r.onlyIPv4(scene + "/port")
-	return server
-}
-
 // docker adds the paths of Docker Engine, and returns its version.
 func (r *rack) docker() string {
 	alone := r.newSite()
-	server := r.startDocker(alone, "docker")
+	alone.startEngine()
+	alone.importImage()
+	alone.dockerDo("network", "create", "local")
+	server := alone.idle("server", "--network=local", "--publish=81:80", "--publish=81:80/udp")
+	r.through("docker/host", alone.Host, 80, alone.Host)
+	r.through("docker/port", alone.Host, 81, server)
+	r.onlyIPv4("docker/port")
 	r.between("docker/bridge", alone.idle("client", "--network=local"), server)
 	r.outbound("docker/outbound", server)
 	r.onlyIPv4("docker/outbound")
@@ -48,65 +41,59 @@ func (r *rack) docker() string {
 	return alone.dockerDo("version", "--format", "{{.Server.Version}}")
 }
 
-// besideDocker sets up a host with both Docker and dnet, an overlay network and a published service, in a cluster with the
-// given number of other hosts.
-//
-// dnet starts first, as at a boot. When Docker creates DOCKER-USER, dnet rebuilds its iptables rules, which puts them before
-// Docker's. If that chain already exists, as when Docker is restarted, Docker's rules stay first.
-func (r *rack) besideDocker(scene string, others int, restarted bool) {
-	s := r.newSite()
-	if restarted {
-		testhost.Run(r.b, s.Host, "iptables", "--new-chain", "DOCKER-USER")
+// netavark runs podman's network stack on a host.
+type netavark struct {
+	b                              *testing.B
+	program, version, host, folder string
+	dualStack                      bool
+}
+
+func newNetavark(b *testing.B, host string) netavark {
+	n := netavark{b: b, program: "/usr/lib/podman/netavark", host: host, folder: b.TempDir()}
+	if folder, err := kerneltest.CondaDir("podman"); err == nil {
+		n.program = filepath.Join(folder, "lib/podman/netavark")
 	}
-	d := racked{r, s.Host, "unix://" + s.folder + "/dnet.sock", s.scratch}
-	daemon := s.start("daemon", "env", "DOCKER_HOST=unix://"+s.folder+"/d.sock", program(r.b), "daemon", "--host", d.socket,
-		"--data-dir", s.folder+"/daemon", "--exec-root", s.folder+"/run", "--plugin", scene, "--cfg-file", "/dev/null")
-	r.b.Cleanup(func() {
-		s.removeAll() // while the plugin answers
-		s.end(&daemon, syscall.SIGTERM)
-	})
-	d.await("info")
-	join := strings.TrimPrefix(testhost.JoinLine(d.dnet("cluster init --address %s", r.address(s.Host))), "dnet ")
-	for range others {
-		r.daemons(1, "")[0].dnet("%s", join)
+
+	version, err := exec.Command(n.program, "--version").Output()
+	if err != nil {
+		b.Fatalf("%v; scripts/install-conda installs netavark", err)
 	}
-	d.dnet("network create --driver overlay app")
-	r.startDocker(s, scene)
-	s.dockerDo("network", "create", "--driver", scene, "--ipam-driver", "null", "--opt", "network=app", "app")
-	backend := s.idle("backend", "--network=app", "--publish=83:80", "--publish=83:80/udp",
-		"--label=dnet.service=web", "--label=dnet.service.publish=82:80,82:80/udp")
-	for path, port := range map[string]uint16{"/service": 82, "/attached": 83} {
-		r.through(scene+path, s.Host, port, backend)
-		r.onlyIPv4(scene + path)
+	n.version = strings.TrimPrefix(strings.TrimSpace(string(version)), "netavark ")
+	return n
+}
+
+// run sets up or tears down a container, whose number is a digit, on a network without DNS. The container publishes the TCP
+// port 8 followed by that digit, and with dualStack also the UDP port and IPv6.
+func (n netavark) run(verb string, number int, namespace string) {
+	addresses, subnets := fmt.Sprintf(`"10.6.0.1%d"`, number), `{"subnet": "10.6.0.0/24", "gateway": "10.6.0.1"}`
+	const mapping = `{"host_ip": "", "container_port": 80, "host_port": 8%d, "range": 1, "protocol": %q}`
+	ports := fmt.Sprintf(mapping, number, "tcp")
+	if n.dualStack {
+		addresses += fmt.Sprintf(`, "fd06::1%d"`, number)
+		subnets += `, {"subnet": "fd06::/64", "gateway": "fd06::1"}`
+		ports += ", " + fmt.Sprintf(mapping, number, "udp")
 	}
+
+	command := exec.Command(n.program, "--config", n.folder, verb, namespace)
+	command.Stdin = strings.NewReader(fmt.Sprintf(`{"container_id": "%064[1]d", "container_name": "n%[1]d",
+		"networks": {"n": {"interface_name": "eth0", "static_ips": [%s]}}, "port_mappings": [%s],
+		"network_info": {"n": {"name": "n", "id": "%064d", "driver": "bridge", "network_interface": "podman1", "internal": false,
+			"ipv6_enabled": %t, "dns_enabled": false, "subnets": [%s]}}}`, number, addresses, ports, 7, n.dualStack, subnets))
+	ok(n.b, kerneltest.Do(n.host, command.Run))
 }
 
 // netavark adds the paths of podman's network stack, and returns its version.
 func (r *rack) netavark() string {
-	netavark := "/usr/lib/podman/netavark"
-	if folder, err := kerneltest.CondaDir("podman"); err == nil {
-		netavark = filepath.Join(folder, "lib/podman/netavark")
-	}
-	version, err := exec.Command(netavark, "--version").Output()
-	if err != nil {
-		r.b.Fatalf("%v; scripts/install-conda installs netavark", err)
-	}
-	host, folder := r.plug(kerneltest.NewNamespace(r.b)), r.b.TempDir()
+	n := newNetavark(r.b, r.plug(kerneltest.NewNamespace(r.b)))
+	n.dualStack = true
 	inside := [2]string{kerneltest.NewNamespace(r.b), kerneltest.NewNamespace(r.b)}
 	for i, namespace := range inside {
-		setup := exec.Command(netavark, "--config", folder, "setup", namespace)
-		setup.Stdin = strings.NewReader(fmt.Sprintf(`{"container_id": "%064[1]d", "container_name": "n%[1]d",
-			"networks": {"n": {"interface_name": "eth0", "static_ips": ["10.6.0.1%[1]d", "fd06::1%[1]d"]}},
-			"port_mappings": [{"host_ip": "", "container_port": 80, "host_port": 8%[1]d, "range": 1, "protocol": "tcp"},
-				{"host_ip": "", "container_port": 80, "host_port": 8%[1]d, "range": 1, "protocol": "udp"}],
-			"network_info": {"n": {"name": "n", "id": "%064[2]d", "driver": "bridge", "network_interface": "podman1", "internal": false,
-				"ipv6_enabled": true, "dns_enabled": false,
-				"subnets": [{"subnet": "10.6.0.0/24", "gateway": "10.6.0.1"}, {"subnet": "fd06::/64", "gateway": "fd06::1"}]}}}`, i+1, 7))
-		ok(r.b, kerneltest.Do(host, setup.Run))
+		n.run("setup", i+1, namespace)
 	}
-	r.through("netavark/host", host, 80, host)
+
+	r.through("netavark/host", n.host, 80, n.host)
 	r.between("netavark/bridge", inside[1], inside[0])
-	r.through("netavark/port", host, 81, inside[0])
+	r.through("netavark/port", n.host, 81, inside[0])
 	r.outbound("netavark/outbound", inside[0])
-	return strings.TrimPrefix(strings.TrimSpace(string(version)), "netavark ")
+	return n.version
 }

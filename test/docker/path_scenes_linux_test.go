@@ -52,9 +52,11 @@ func (r *rack) sh(namespace, format string, arguments ...any) {
 	}))
 }
 
-// plug connects a host to the switch.
+// plug connects a host to the switch. The host starts as if br_netfilter were not loaded, although a kernel that has it built in
+// turns it on in each new namespace. A program that wants it sets the sysctls itself.
 func (r *rack) plug(host string) string {
 	r.hosts++
+	r.sh(host, unfiltered)
 	r.sh(r.segment, "ip link add port%d master segment up type veth peer name %s netns %s", r.hosts, rackLink, host)
 	r.sh(host, "ip link set lo up; ip link set %s up; ip addr add 203.0.113.%d/24 dev %[1]s; ip addr add 2001:db8:9::%[2]d/64 dev %[1]s nodad", rackLink, r.hosts)
 	return host
@@ -92,7 +94,7 @@ func (r *rack) byHand() {
 		hosts[i] = r.plug(kerneltest.NewNamespace(r.b))
 	}
 	for i, host := range hosts {
-		r.sh(host, unfiltered+` net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1
+		r.sh(host, `sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1
 			ip link add name local up type bridge; ip addr add 10.9.%d.254/24 dev local; ip addr add fd09:%[1]d::254/64 dev local nodad
 			ip link add name clear up type bridge; ip link add vx mtu 1450 master clear up type vxlan id 4 dstport 4788 remote %s`,
 			i+1, r.address(hosts[map[bool]int{true: 0, false: 1}[i == 1]]))

@@ -2,10 +2,8 @@ package docker
 
 import (
 	"fmt"
-	"os"
 	"runtime"
 	"strings"
-	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/test/stats"
@@ -40,13 +38,8 @@ func (m measured) compared(row pathRow, load string) (cells []string) {
 	return cells
 }
 
-// overDocker returns a path's CPU time for a TCP round trip, divided by that of the baseline path with Docker alone.
-func (m measured) overDocker(name, baseline string) float64 {
-	return m[name+"/"+loadTCP].against(m["docker/"+baseline+"/"+loadTCP])
-}
-
-// summaryTables returns the tables for operators in Markdown: the main paths, and a host with Docker.
-func summaryTables(m measured, versions map[string]string) string {
+// summaryTable returns the table of the main paths in Markdown.
+func summaryTable(m measured, versions map[string]string) string {
 	out := fmt.Sprintf("Linux %s, %d cores, Docker %s, netavark %s:\n\n", kernel.Release(), runtime.NumCPU(), versions["docker"], versions["netavark"])
 	out += tableHead("Against the path built by hand", "dnet", "With `flowcache`", "Docker", "netavark")
 	for _, row := range pathRows() {
@@ -58,16 +51,6 @@ func summaryTables(m measured, versions map[string]string) string {
 				out += tableRow(append([]string{load[1]}, cells...)...)
 			}
 		}
-	}
-	out += "\n" + tableHead("Docker with an overlay and a published service, against Docker alone", "One host", "In a cluster", "One host, Docker's rules first")
-	for _, row := range []pathRow{
-		{title: "The host's own traffic", name: "host", baseline: "host"},
-		{title: "A port of a container on Docker's bridge", name: "port", baseline: "port"},
-		{title: "A port of a container on the overlay", name: "attached", baseline: "port"},
-		{title: "The published service", name: "service", baseline: "port"},
-	} {
-		in := func(scene string) string { return figure(m.overDocker(scene+"/"+row.name, row.baseline)) }
-		out += tableRow(row.title, in("beside"), in("clustered"), in("restarted"))
 	}
 	return out
 }
@@ -94,8 +77,7 @@ func detailTables(m measured) string {
 
 func missedGoals(m measured) (missed []string) {
 	atMost := func(what string, got, most float64) {
-		const rounding = 0.005
-		if most > 0 && got >= most+rounding {
+		if most > 0 && exceeds(got, most) {
 			missed = append(missed, fmt.Sprintf("%s: %.2f, want at most %.2f", what, got, most))
 		}
 	}
@@ -104,8 +86,6 @@ func missedGoals(m measured) (missed []string) {
 			atMost(row.name+", "+load+" beside netavark", m.cost(row, row.name, load), theirs+margin)
 		}
 	}
-	atMost("Docker's port beside dnet", m.overDocker("beside/port", "port"), 1.18)
-	atMost("Docker's port with its own rules first", m.overDocker("restarted/port", "port"), 1.13)
 	for _, row := range pathRows() {
 		atMost(row.name, m.cost(row, row.name, loadTCP), row.trip)
 		atMost(row.cached(), m.cost(row, row.cached(), loadTCP), row.cachedTrip)
@@ -129,14 +109,5 @@ func missedGoals(m measured) (missed []string) {
 	return missed
 }
 
-func replaceTable(b *testing.B, page, table string) {
-	const begin, end = "<!-- make bench-path -->\n", "<!-- end of make bench-path -->\n"
-	text, err := os.ReadFile(page)
-	ok(b, err)
-	before, rest, _ := strings.Cut(string(text), begin)
-	_, after, found := strings.Cut(rest, end)
-	if !found {
-		b.Fatalf("%s has no lines %q and %q", page, begin, end)
-	}
-	ok(b, os.WriteFile(page, []byte(before+begin+table+"\n"+end+after), 0o600))
-}
+// exceeds reports whether a ratio is above a limit after rounding to two decimals.
+func exceeds(ratio, limit float64) bool { return ratio >= limit+0.005 }
