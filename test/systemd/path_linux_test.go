@@ -43,17 +43,20 @@ func TestPathPages(t *testing.T) {
 		lesson{page, nil}.steps(t)
 	}
 
-	for _, quote := range []struct{ page, start, file string }{
-		{"README.md", "project: directory", "compose.hosts"},
-		{applicationPage, "project: name", "compose.hosts"},
-		{stagingPage, "project: name", "compose.staging.hosts"},
-	} {
-		text, err := os.ReadFile("../../examples/notes/" + quote.file)
-		check(t, err)
-		for line := range strings.Lines(findBlock(t, quote.page, quote.start)) {
-			if !strings.Contains(string(text), line) {
-				t.Errorf("%s shows %q, which %s lacks", quote.page, line, quote.file)
-			}
+	// The tests deploy the example's file, so a page that shows less would promise what a reader's copy may not do.
+	production, err := os.ReadFile("../../examples/notes/compose.hosts")
+	check(t, err)
+	for _, page := range []string{"README.md", applicationPage} {
+		if shown := findBlock(t, page, "project: "); shown != string(production) {
+			t.Errorf("%s shows\n%s\nand compose.hosts has\n%s", page, shown, production)
+		}
+	}
+
+	staging, err := os.ReadFile("../../examples/notes/compose.staging.hosts")
+	check(t, err)
+	for line := range strings.Lines(findBlock(t, stagingPage, "project: name")) {
+		if !strings.Contains(string(staging), line) {
+			t.Errorf("%s shows %q, which compose.staging.hosts lacks", stagingPage, line)
 		}
 	}
 
