@@ -43,9 +43,10 @@ func TestUpgradeFromLaptop(t *testing.T) {
 	}
 }
 
-// TestUpgradeWithBothClients deploys a project from a laptop with the previous release. Under load, it upgrades the hosts
-// with dnet cluster upgrade, and downgrades them again. At each stage, the clients of both releases deploy and roll back in
-// turn. No connection may be refused, the VIP may not change, and the moved database may never restart.
+// TestUpgradeWithBothClients deploys a project and its staging target from a laptop with the previous release, whose containers
+// have two interfaces. Under load, it upgrades the hosts with dnet cluster upgrade, and downgrades them again. At each stage, the
+// clients of both releases deploy and roll back in turn. No connection may be refused, the VIP may not change, and neither the moved
+// database nor staging may ever restart.
 func TestUpgradeWithBothClients(t *testing.T) {
 	const (
 		databaseStart = "docker inspect --format '{{.State.StartedAt}}' blog-db-1"
@@ -62,14 +63,18 @@ func TestUpgradeWithBothClients(t *testing.T) {
 	}
 	previous, current := own.checkOutBlog(t, c)
 	previous.deployWithHistory(t)
+	previous.deployStaging(t)
+	first.requireOutput(t, "docker exec blog-db-1 sh -c 'echo /sys/class/net/eth*' | wc -w", "2")
 
 	started, vip := first.Run(t, databaseStart), first.Run(t, findVIP)
 	key := second.Run(t, "{ dnet container create load; dnet network connect blog_default load; } >/dev/null; dnet sandbox key load")
 	ways := []way{{address: first.address + ":8080"}, {filepath.Join("/proc", second.init, "root", key), vip + ":80"}}
+	ways = append(ways, way{address: second.address + ":9080"})
 	underLoad := func(name string, run func(t *testing.T)) {
 		stage(t, name, func(t *testing.T) {
 			l := c.startLoad(t, ways)
 			run(t)
+			c.requireNoRestart(t, func() { current.run(t, "dnet compose --target staging up") })
 			l.judgeLossless(t)
 
 			first.requireOutput(t, findVIP, vip)
@@ -107,6 +112,21 @@ func TestUpgradeWithBothClients(t *testing.T) {
 
 	check(t, blogServes(t, c.hosts, c.hosts))
 	c.hosts[2].Run(t, "docker run --rm --network blog_default redis redis-cli -h db get greeting | grep -x hello-again")
+}
+
+// deployStaging deploys a second target of upgradedProject on host2, at ports of its own.
+func (b blogCheckout) deployStaging(t *testing.T) {
+	b.write(t, "compose.staging.yaml", `services:
+  web: {ports: !override ["9080:80"], volumes: !reset []}
+  admin: {ports: !reset []}
+`)
+	b.write(t, "compose.staging.hosts", `project: name blog-staging
+project: directory /srv/blog-staging
+project: file compose.yaml
+project: file compose.staging.yaml
+host2 web admin db
+`)
+	b.run(t, "dnet compose --target staging up")
 }
 
 // deployInTurn has one client deploy a change, and the other roll that back to the deployed contents of the mounted file.
