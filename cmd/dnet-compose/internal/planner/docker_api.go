@@ -104,24 +104,41 @@ func hasProxyLabels(s types.ServiceConfig) bool {
 	return false
 }
 
-// checkDockerAPI requires a host to serve the read-only Docker API if one of its services mounts that socket. On other
-// hosts a disabled API is only a warning: the service will not see their containers.
-func (p *planner) checkDockerAPI(h *survey.Facts, services []string) {
-	const advice = "set dockerapi = true in the table [dnet] of its configuration file, and restart dnet"
-
-	for _, name := range services {
+// checkDockerAPI requires a host to serve the read-only Docker API if one of its services mounts that socket. Any other host
+// needs the setting to share its labels.
+func (p *planner) checkDockerAPI(h *survey.Facts) {
+	for _, name := range p.project.All() {
 		if !p.project.HasServiceOption(name, project.OptDockerAPI) || h.DockerAPI == project.DockerAPISocket {
 			continue
 		}
 
-		switch runsService := p.project.IsPlacedOn(h.Name, name); {
+		switch runsService := p.project.IsPlacedOn(h.Name, name) && slices.Contains(p.Services, name); {
 		case runsService && h.DockerAPI != "":
 			p.Refuse("%s serves the read-only Docker API at %q, not at the default path; "+
 				"mount that in the Compose file, in the place of the line for service %q", h.Name, h.DockerAPI, name)
 		case runsService:
-			p.Refuse("%s does not serve the read-only Docker API for service %q; %s", h.Name, name, advice)
+			p.Refuse("%s does not serve the read-only Docker API for service %q; %s", h.Name, name, dockerAPIAdvice)
 		case h.DockerAPI == "":
-			p.Warn("service %q will not see the containers of %s; %s", name, h.Name, advice)
+			p.checkUnsharedLabels(h, name)
 		}
+	}
+}
+
+const dockerAPIAdvice = "set dockerapi = true in the table [dnet] of its configuration file, and restart dnet"
+
+// checkUnsharedLabels refuses to put a labelled service on a host that does not share its labels with reader, a service that has
+// OptDockerAPI. It only warns if the reader misses them already.
+func (p *planner) checkUnsharedLabels(h *survey.Facts, reader string) {
+	labelled := lists.Filter(p.project.ServicesOn(h.Name, p.project.All()), func(name string) bool { return hasProxyLabels(p.project.Services[name]) })
+	arrives := func(name string) bool {
+		return p.Kind != plan.Restore && slices.Contains(p.Services, name) && !h.HasContainerOn(p.project, name)
+	}
+
+	switch {
+	case len(labelled) > 0:
+		isAlreadyMissed := !p.getsNewHost(reader) && !slices.ContainsFunc(labelled, arrives)
+		p.WarnOrRefuse(isAlreadyMissed, "service %q does not see the labels of %s on %s; %s", reader, lists.Join(labelled), h.Name, dockerAPIAdvice)
+	case p.getsNewHost(reader):
+		p.Note("note: service %q does not see the containers of %s; if it needs them, %s", reader, h.Name, dockerAPIAdvice)
 	}
 }

@@ -1,12 +1,8 @@
 package planner
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 )
 
 // This file has the checks for keys of the Compose format that no other part of the plan reads. keys_test.go lists all
@@ -18,23 +14,6 @@ func (p *planner) checkScheduledJobs() {
 		if triggers := p.project.Model.Jobs[name].Triggers; triggers != nil && len(triggers.Schedule) > 0 {
 			p.Refuse("job %q has a schedule, which dnet compose does not support, since every host would run it; "+
 				"make it a service with a profile, and start it from cron with: %s", name, p.Command("run", "--rm", name))
-		}
-	}
-}
-
-// warnOfExternalLinks warns of an alias for a container of another host. Docker resolves it only on that host.
-func (p *planner) warnOfExternalLinks(h *survey.Facts, services []string) {
-	for _, name := range services {
-		for _, link := range p.project.Services[name].ExternalLinks {
-			target, alias, _ := strings.Cut(link, ":")
-			hasTarget := func(other *survey.Facts) bool {
-				return slices.ContainsFunc(other.Containers, func(c survey.Container) bool { return c.Name() == target })
-			}
-
-			if alias != "" && alias != target && !hasTarget(h) && slices.ContainsFunc(p.Hosts, hasTarget) {
-				p.Warn("service %q: %s lacks container %s, so the alias %q of external_links does not resolve there; "+
-					"give that container a network alias", name, h.Name, target, alias)
-			}
 		}
 	}
 }

@@ -29,9 +29,9 @@ type keyClasses struct {
 var classifiedKeys = map[string]keyClasses{
 	"Project": {handled: "name services networks volumes secrets configs", harmless: "models", refused: "jobs"},
 	"ServiceConfig": {
-		handled: "name profiles deploy restart scale attach container_name provider external_links links " +
+		handled: "name profiles deploy restart scale attach container_name provider links " +
 			"pre_start post_start pre_stop",
-		harmless: "extends",
+		harmless: "extends external_links",
 		refused:  "develop net", // only watch reads develop
 	},
 	"ContainerSpec": {
@@ -182,14 +182,4 @@ func TestRefusedKeys(t *testing.T) {
 	projecttest.Prints(t, "a manual job", planUp(manual).Err(), "<nil>")
 	err := surveytest.Place(t, projecttest.Load(t, services+manual), twoReplicas).CheckNames("migrate")
 	projecttest.Prints(t, "running it", err, `"migrate" is under jobs, which dnet compose does not support; make it a service with a profile`)
-}
-
-func TestAliasOfAnExternalLink(t *testing.T) {
-	s := surveytest.NewSite()
-	surveytest.AddVisitor(s.A, "proxy")
-
-	p := surveytest.Place(t, projecttest.Load(t, `services: {web: {image: x, external_links: ["guest:db"]}}`), twoReplicas)
-	warnings := lists.Join(Up(p, s.Survey, plan.Request{Services: p.All()}).Warnings)
-	projecttest.Contains(t, "the warnings", warnings, `b lacks container guest, so the alias "db"`)
-	projecttest.Prints(t, "a warning for its own host", strings.Contains(warnings, "a lacks"), "false")
 }
