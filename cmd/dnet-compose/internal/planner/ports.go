@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
@@ -8,8 +9,8 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 )
 
-// This file handles host ports that move from one service to another. Docker cannot publish a port that a dnet service
-// holds, and a dnet service holds its ports on all hosts until its last backend is gone.
+// This file checks the host ports, and orders those that move from one service to another. Docker cannot publish a port that a dnet
+// service holds, and a dnet service holds its ports on all hosts until its last backend is gone.
 
 // findPortHolders returns the containers of the project's other services on a host that block the given service: their
 // dnet service publishes a port that Docker is to publish for it.
@@ -77,4 +78,33 @@ func (p *planner) planOrphansWithPorts() {
 			p.planRemovalOfOrphans(h, orphans)
 		}
 	}
+}
+
+// describeInternalPorts returns a message if a service has ports, but only internal networks. Docker then silently opens
+// none of them. It returns "" otherwise.
+func (p *planner) describeInternalPorts(service string) string {
+	s := p.project.Services[service]
+	if len(s.Ports) == 0 || len(s.Networks) == 0 {
+		return ""
+	}
+
+	for key := range s.Networks {
+		if !p.isInternal(service, key) {
+			return ""
+		}
+	}
+	return fmt.Sprintf("service %q has ports, but they are not published, because its networks are all internal (%s); "+
+		"add a network that is not, or remove the ports", service, lists.Join(lists.SortedKeys(s.Networks)))
+}
+
+// isInternal reports whether one of a service's networks is internal. Only the hosts know that of an external network.
+func (p *planner) isInternal(service, key string) bool {
+	declared := p.project.Model.Networks[key]
+	hosts := p.HostsOf(p.project, service)
+	if !bool(declared.External) || len(hosts) == 0 {
+		return declared.Internal
+	}
+
+	existing, _ := hosts[0].FindNetwork(declared.Name)
+	return existing.Internal
 }
