@@ -1,4 +1,4 @@
-# Written for golangci-lint 2.15.0; scripts/lint runs that version and no other. The
+# Written for golangci-lint 2.16.0; scripts/lint runs that version and no other. The
 # import rules are in full in test/importrules; depguard shows the most common of
 # them in an editor.
 version: "2"

@@ -42,13 +42,13 @@ func wantLicenses(t *testing.T, root string) {
 
 func TestReleaseRefusesBadInput(t *testing.T) {
 	files := t.TempDir()
-	for _, name := range []string{"go1.26.0", "go1.27rc1", "other.deb"} {
+	for _, name := range []string{"go1.27.0", "go1.27rc1", "other.deb"} {
 		if err := os.WriteFile(filepath.Join(files, name), []byte("#!/bin/sh\necho "+name), 0o755); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for arguments, want := range map[string]string{
-		"release SIGNING_KEY=a GO=" + files + "/go1.26.0":  "and this is go1.26.0",
+		"release SIGNING_KEY=a GO=" + files + "/go1.27.0":  "and this is go1.27.0",
 		"release SIGNING_KEY=a GO=" + files + "/go1.27rc1": "and this is go1.27rc1",
 		"release SIGNING_KEY=a EARLIER=" + files:           "is no package of dnet",
 		"release SIGNING_KEY=a EARLIER=" + files + "/none": "is no directory with debs",

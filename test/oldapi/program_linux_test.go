@@ -28,7 +28,7 @@ func TestProgramBuildsWithOneMoreLine(t *testing.T) {
 	}
 	copyFile("testdata/program/main.go", "main.go")
 	copyFile("../../go.sum", "go.sum") // so that no server is asked for sums
-	module := fmt.Sprintf("module example.org/program\n\ngo 1.26.0\n\nrequire %s v0.8.0\n\nreplace %s => %s\n", module, module, here)
+	module := fmt.Sprintf("module example.org/program\n\ngo 1.27.0\n\nrequire %s v0.8.0\n\nreplace %s => %s\n", module, module, here)
 	if err := os.WriteFile(filepath.Join(folder, "go.mod"), []byte(module), 0o600); err != nil {
 		t.Fatal(err)
 	}
