@@ -2,6 +2,7 @@ package runtimes
 
 import (
 	"context"
+	"encoding/json"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -13,7 +14,7 @@ import (
 
 // After a boot, Docker's API does not answer until all containers have started, but the first containers already send DNS queries.
 // Meanwhile we read their networks from checkpoints: the state files that dockerd keeps for each container, which resemble an inspect
-// response. Only the DNS server uses this data. The labels that decide what policies allow come only from the API.
+// response. Only the DNS server and Starting use this data. The labels that decide what policies allow come only from the API.
 
 // checkpointPause is the interval at which the checkpoint files are read. It is a third of the time for which the DNS server holds a
 // container's first query while waiting for a report.
@@ -70,10 +71,8 @@ func placeCheckpoint(c container, restarts bool, kindsByEndpoint map[string]netw
 	}
 
 	entry := describeForDNS(c, kinds)
-	if c.State.Running && entry.namespace != "" {
-		if alive, _ := netns.Alive(entry.namespace); alive { // after a power cut, the file still says that it runs
-			return entry
-		}
+	if entry.namespace != "" && isRunning(c) {
+		return entry
 	}
 	if !restarts {
 		return placed{}
@@ -86,4 +85,25 @@ func placeCheckpoint(c container, restarts bool, kindsByEndpoint map[string]netw
 		entry.names[i].Addresses = nil
 	}
 	return entry
+}
+
+// isRunning reports whether the container of a checkpoint runs. After a power cut, the file still says that it does.
+func isRunning(c container) bool {
+	if !c.State.Running || c.NetworkSettings.SandboxKey == "" {
+		return false
+	}
+
+	alive, _ := netns.Alive(c.NetworkSettings.SandboxKey)
+	return alive
+}
+
+// readRestarting returns the containers that do not run, and that Docker starts by itself, from the files below its data root.
+func readRestarting(dataRoot string) (restarting []container) {
+	for _, c := range private.Checkpoints[container](dataRoot) {
+		if c.Restarts && !isRunning(c.Container) {
+			_ = json.Unmarshal(c.HostConfig, &c.Container.HostConfig) // Restarts comes from the same JSON
+			restarting = append(restarting, c.Container)
+		}
+	}
+	return restarting
 }

@@ -53,8 +53,11 @@ type Containers struct {
 	// answerTime is defaultAnswerTime, except in tests.
 	answerTime time.Duration
 
-	mu       sync.Mutex          // guards settings
+	mu       sync.Mutex          // guards the fields below
 	settings map[string]settings // by container ID
+	// restarting is the result of listRestarting at the time restartingRead.
+	restarting     []container
+	restartingRead time.Time
 }
 
 // NewContainers returns an empty Containers for the Docker daemon at the given API socket.

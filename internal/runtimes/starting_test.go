@@ -3,7 +3,9 @@ package runtimes
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"os"
 	"net"
 	"net/http"
 	"path/filepath"
@@ -112,6 +114,38 @@ func TestStartingWithUnpublishedPorts(t *testing.T) {
 		d.listsExposed.Store(c.listsExposed)
 		if got := d.Starting(t.Context(), "0123abcd", c.request, []string{"api"}); got != c.want {
 			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func TestStartingAfterBoot(t *testing.T) {
+	root := t.TempDir()
+	for name, c := range map[string]struct{ network, port, hostConfig string }{
+		"db":        {"app", "5432/tcp", `"RestartPolicy": {"Name": "always"}`},
+		"manual":    {"app", "5432/tcp", `"RestartPolicy": {"Name": "no"}`},
+		"elsewhere": {"other", "5432/tcp", `"RestartPolicy": {"Name": "always"}`},
+		"web":       {"app", "80/tcp", `"RestartPolicy": {"Name": "always"}`},
+		"api":       {"app", "80/tcp", `"RestartPolicy": {"Name": "unless-stopped"}`},
+		"proxy":     {"app", "81/tcp", `"RestartPolicy": {"Name": "always"}, "PortBindings": {"443/tcp": [{}]}`},
+		"new":       {"app", "82/tcp", `"RestartPolicy": {"Name": "always"}`},
+	} {
+		directory := filepath.Join(root, "containers", name)
+		config := fmt.Sprintf(`{"Name": "/%s", "State": {"Running": true}, "Config": {"ExposedPorts": {%q: {}}},
+			"NetworkSettings": {"SandboxKey": "/missing", "Networks": {"n": {"NetworkID": %q}}}}`, name, c.port, c.network)
+
+		if err := errors.Join(
+			os.MkdirAll(directory, 0o700),
+			os.WriteFile(filepath.Join(directory, "config.v2.json"), []byte(config), 0o600),
+			os.WriteFile(filepath.Join(directory, "hostconfig.json"), []byte("{"+c.hostConfig+"}"), 0o600),
+		); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	held := []string{"db", "manual", "elsewhere", "web", "api", "proxy"}
+	for port, want := range map[string]string{"5432/tcp": "db", "443/tcp": "proxy", "80/tcp": "", "82/tcp": ""} {
+		if got := NewContainers("").findRestarting(readRestarting(root), "app", []string{port}, held); got != want {
+			t.Errorf("a request with port %s is taken for that of %q, want %q", port, got, want)
 		}
 	}
 }

@@ -75,7 +75,7 @@ func TestContainersKeepOverlayAddresses(t *testing.T) {
 		s.dockerDo("network", "connect", "app", "web")
 		s.awaitLabels("web")
 	})
-	s.wantOwnOrUnused("restart of Docker", all, nil, func() {
+	s.wantOwnOrUnused("restart of Docker", all, []string{"db"}, func() {
 		s.end(&s.engine, syscall.SIGTERM)
 		s.startEngine()
 		for _, name := range all {

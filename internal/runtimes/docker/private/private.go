@@ -4,7 +4,8 @@
 //
 //	Function       Source                           Tested with    Without it
 //	Checkpoints    config.v2.json, hostconfig.json  20.10, 28, 29  After a boot, DNS knows the order of a container's
-//	                                                               networks only when Docker's API answers.
+//	                                                               networks only when Docker's API answers, and a
+//	                                                               container without "holder" gets a new address.
 //	Locked         the lock behind inspect          20.10, 28, 29  A recreated container gets a new address, unless it has
 //	                                                               the option "holder".
 //	StartHasEnded  BuildKit's cache.db, in /proc    28             If no docker.service reports the end of the start, dnet
@@ -37,6 +38,8 @@ const (
 // response, and T selects some of them.
 type Checkpoint[T any] struct {
 	Container T
+	// HostConfig is the JSON of the inspect response's field of that name, or nil.
+	HostConfig []byte
 	// Restarts is true if the restart policy makes dockerd start the container when it starts itself.
 	Restarts bool
 }
@@ -57,6 +60,7 @@ func Checkpoints[T any](dataRoot string) map[string]Checkpoint[T] {
 		}
 		text, err = atomicfile.ReadLinked(filepath.Join(directory, entry.Name(), "hostconfig.json"), largestFile)
 		if err == nil && json.Unmarshal(text, &host) == nil {
+			c.HostConfig = text
 			policy := host.RestartPolicy.Name
 			c.Restarts = policy == "always" || (policy != "" && policy != "no" && !state.HasBeenManuallyStopped)
 		}
