@@ -50,6 +50,9 @@
 // that a checkout removes only versions that it knows, and that it is never refused its own files. "make test" runs 4 seeds
 // in simulation. The long form runs 300, and one on real hosts with sudo.
 //
+// TestGeneratedHolds, on real hosts only, has a client that resolves a name once, and kills the command, the agent or the daemon
+// while new connections wait.
+//
 // # Comparison with Docker Compose
 //
 // TestSameAsCompose runs one project and one sequence of commands twice, with real Docker: by "docker compose" on one host,

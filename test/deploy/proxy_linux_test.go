@@ -40,23 +40,28 @@ services:
 networks: {proxy: {external: true}}`
 )
 
-// TestProjectsBehindOneTraefik deploys three projects with the same services, all of which are on the proxy's network too.
-func TestProjectsBehindOneTraefik(t *testing.T) {
-	kerneltest.NeedLong(t)
+// proxyImage creates an image with Caddy or Traefik, which need only the C library.
+func proxyImage(t *testing.T, h *host, name string) {
 	cache, err := os.UserCacheDir()
 	check(t, err)
-	traefik, err := os.ReadFile(filepath.Join(cache, "libnetwork-conda/https/bin/traefik"))
+	program, err := os.ReadFile(filepath.Join(cache, "libnetwork-conda/https/bin", name))
 	if err != nil {
 		t.Fatalf("needs scripts/install-conda https, which make long runs: %v", err)
 	}
 
+	check(t, os.WriteFile(filepath.Join(h.Dir, name), program, 0o755))
+	h.Run(t, imageScript+"name="+name+`; mv /var/lib/$name /run/box/bin
+		for library in $(ldd /run/box/bin/$name /bin/true | grep -o '/lib[^ ]*[.]so[^ ]*'); do cp --parents "$library" /run/box; done
+		image $name 1; rm /run/box/bin/$name`)
+}
+
+// TestProjectsBehindOneTraefik deploys three projects with the same services, all of which are on the proxy's network too.
+func TestProjectsBehindOneTraefik(t *testing.T) {
+	kerneltest.NeedLong(t)
+
 	f := newFleet(t, 1)
 	image(t, f[0], "box", "1")
-	check(t, os.WriteFile(filepath.Join(f[0].Dir, "traefik"), traefik, 0o755))
-	// Traefik needs only the dynamic loader.
-	f[0].Run(t, imageScript+`mv /var/lib/traefik /run/box/bin
-		for library in $(ldd /bin/true | grep -o '/[^ ]*'); do cp --parents "$library" /run/box; done
-		image traefik 1`)
+	proxyImage(t, f[0], "traefik")
 
 	deploy := func(name, file string) string {
 		replaceFile(t, f[0], name+"/compose.yaml", file)
