@@ -164,10 +164,10 @@ func TestHoldIsNamed(t *testing.T) {
 
 	output := p.run(`sed -i 's/^sleep 2/sleep 15/' code/run; dnet compose up >log 2>&1 &
 		until docker exec backend sh -c 'ps | grep -q "[s]leep 15"'; do kill -0 $!; sleep 0.2; done
-		dnet why defaults-proxy-1 app:80 || true; dnet compose ps; wait $!`, "a hold makes new connections wait", "note: new connections to")
+		dnet why defaults-proxy-1 app:80 || true; dnet compose ps; wait $!`, "it is being replaced, and a hold makes", `a command is replacing container "backend"`)
 	t.Log(output)
 
-	if output := p.run("dnet why defaults-proxy-1 app:80; dnet compose ps"); strings.Contains(output, "connections") {
+	if output := p.run("dnet why defaults-proxy-1 app:80; dnet compose ps"); strings.Contains(output, "a hold") {
 		t.Errorf("after the release:\n%s", output)
 	}
 }
