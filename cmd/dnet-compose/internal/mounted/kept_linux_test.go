@@ -92,3 +92,40 @@ func TestPinnedCopies(t *testing.T) {
 		t.Error("a missing mount is pinned")
 	}
 }
+
+func TestDeleteCopiesLeavesWhatOthersNeed(t *testing.T) {
+	const all = "conf/a conf/sub/key"
+
+	for name, test := range map[string]struct {
+		script, mounted, want string
+		isCheckout            bool
+	}{
+		"unchanged":           {},
+		"edited":              {script: "echo more >>conf/a", want: "conf/a"},
+		"behind a new link":   {script: "mv conf/sub conf/moved; ln -s moved conf/sub", want: "conf/moved/key"},
+		"mounted":             {mounted: "conf/sub", want: "conf/sub/key"},
+		"mounted from above":  {mounted: "../.."},
+		"of two projects":     {script: "echo app other >" + OwnersFile, want: all},
+		"below a Git clone":   {script: "mkdir ../.git", want: all},
+		"a checkout's files":  {isCheckout: true, want: all},
+		"of only the project": {script: "echo app >" + OwnersFile},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPair(t)
+			p.sh(p.project, "mkdir -p conf/sub; echo a >conf/a; echo key >conf/sub/key")
+			p.copy("conf", "")
+			p.sh(p.host, test.script)
+			if test.isCheckout {
+				p.stage(p.newBatch(Difference{Changes: RecordOriginals(p.scan(p.host, "conf", nil), "conf")}))
+			}
+
+			deletion := Deletion{Project: "app", Directory: p.host}
+			if test.mounted != "" {
+				deletion.Mounted = []string{filepath.Join(p.host, test.mounted)}
+			}
+			p.check(p.store.DeleteCopies(t.Context(), deletion))
+
+			p.has("test ! -d conf || find conf -type f | sort", test.want)
+		})
+	}
+}
