@@ -24,16 +24,18 @@ type KeptName struct {
 type Hold struct {
 	// Project is ignored in a request.
 	Project string `json:"project,omitempty"`
-	// Container is the container's name, and Endpoint is the name of its endpoint.
+	// Container is the container's name.
 	Container string `json:"container"`
-	Endpoint  string `json:"endpoint"`
+	// Endpoint is the name of its endpoint.
+	Endpoint string `json:"endpoint"`
 	// Holder is the endpoint option "holder" of the container and of its successors.
 	Holder string `json:"holder"`
 	// Ports are the TCP ports on which the container listens.
 	Ports []uint16 `json:"ports"`
-	// Published are the host ports that lead to the successor, as in "0.0.0.0:443", on the hosts with the IDs in Hosts.
+	// Published are the host ports that lead to the successor, as in "0.0.0.0:443".
 	Published []netip.AddrPort `json:"published,omitempty"`
-	Hosts     []string         `json:"hosts,omitempty"`
+	// Hosts has the IDs of the hosts that publish those ports.
+	Hosts []string `json:"hosts,omitempty"`
 	// Until is when the hold expires. It is ignored in a request.
 	Until time.Time `json:"until,omitzero"`
 }

@@ -323,6 +323,8 @@ func reservationStory() []step {
 		{"POST", "/networks/fair/superseded", `{"owner":"shop"}`, 400, `only for an overlay network`, ""},
 		{"POST", "/networks/nothing/superseded", `{"owner":"shop"}`, 404, `network "nothing"`, ""},
 		{"POST", "/networks/fair/names", `{"project":"shop","claim":["web"]}`, 400, `only in an overlay network`, ""},
+		{"POST", "/networks/fair/holds", `{"project":"shop"}`, 400, `overlay network`, ""},
+		{"POST", "/networks/nothing/holds", `{"project":"shop"}`, 404, `network "nothing"`, ""},
 		{"POST", "/networks/nothing/names", `{"project":"shop"}`, 404, `network "nothing"`, ""},
 		{"DELETE", "/networks/fair", "", 200, ``, ""},
 	}
