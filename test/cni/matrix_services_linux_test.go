@@ -19,6 +19,9 @@ const tries = 10
 // quietTime is how long a check watches for something that must not happen. A drain without connections ends in half of it.
 const quietTime = 2 * time.Second
 
+// stayTime is how long the other host may keep all of a port's connections, after clients have used the port at both hosts.
+const stayTime = 6 * time.Second
+
 func (s *subject) vip() string {
 	if s.vipFound == "" {
 		s.vipFound = s.do(`dnet service inspect --format '{{(index .Addresses 0).Addr}}' ALIAS.app`)
@@ -32,12 +35,21 @@ func (s *subject) toService() []route { return append(s.toVIP(), s.toPort()...) 
 
 // callBy returns a connection that the container has answered, and not the service's other backend.
 func (s *subject) callBy(r route) (call, error) {
-	for range 4 * tries {
-		c, err := r.call(kerneltest.Limit / 3)
-		if err != nil || c.server == s.name {
-			return c, err
+	rounds := 1
+	if r.host == thereAddress {
+		rounds += int(stayTime / time.Second)
+	}
+
+	for round := range rounds {
+		time.Sleep(time.Duration(min(round, 1)) * time.Second)
+
+		for range 4 * tries {
+			c, err := r.call(kerneltest.Limit / 3)
+			if err != nil || c.server == s.name {
+				return c, err
+			}
+			_ = c.conn.Close() // nothing was sent
 		}
-		_ = c.conn.Close() // nothing was sent
 	}
 	return call{}, fmt.Errorf("%v: %s gets no connections", r, s.name)
 }

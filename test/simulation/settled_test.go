@@ -262,7 +262,7 @@ func addressesOf(containers []*container, selected func(*container) bool) (out [
 
 // namesConverged checks a container's DNS answers and VIPs.
 func (s *simulation) namesConverged(client *container, neighbors []*container, endpoints []storedEndpoint) error {
-	balancers := make(map[netip.Addr][]netip.Addr)
+	got, balancers := client.balancers(), make(map[netip.Addr][]netip.Addr)
 	for _, name := range s.queriedNames(client.network.ID) {
 		service, tasks := strings.CutPrefix(name, "tasks.")
 		want := addressesOf(neighbors, func(c *container) bool { return c.memberOf(service) || (c.name == name && c.holdsName()) })
@@ -271,6 +271,12 @@ func (s *simulation) namesConverged(client *container, neighbors []*container, e
 		case i >= 0 && !tasks:
 			for _, vip := range endpoints[i].Addresses {
 				balancers[vip] = slices.DeleteFunc(slices.Clone(want), func(a netip.Addr) bool { return a.Is4() != vip.Is4() })
+
+				local := addressesOf(neighbors, func(c *container) bool { return c.host == client.host && c.memberOf(service) })
+				local = slices.DeleteFunc(local, func(a netip.Addr) bool { return a.Is4() != vip.Is4() })
+				if slices.Equal(got[vip], local) && mayStayLocal(client, service, neighbors) {
+					balancers[vip] = local
+				}
 			}
 			want = sorted(endpoints[i].Addresses)
 		case i < 0 && tasks:
@@ -280,7 +286,6 @@ func (s *simulation) namesConverged(client *container, neighbors []*container, e
 			return fmt.Errorf("resolves %s to %v, want %v", name, got, want)
 		}
 	}
-	got := client.balancers()
 	for _, m := range []map[netip.Addr][]netip.Addr{got, balancers} {
 		maps.DeleteFunc(m, func(_ netip.Addr, backends []netip.Addr) bool { return len(backends) == 0 })
 	}
@@ -288,6 +293,27 @@ func (s *simulation) namesConverged(client *container, neighbors []*container, e
 		return fmt.Errorf("has the VIPs %v, want %v", got, balancers)
 	}
 	return nil
+}
+
+// mayStayLocal reports whether a client may use only its own host's backends of a service. It may if it is a backend of another
+// service, of which each host has the same share.
+func mayStayLocal(client *container, service string, neighbors []*container) bool {
+	findShares := func(name string) map[*host]float64 {
+		members := slices.DeleteFunc(slices.Clone(neighbors), func(c *container) bool { return !c.memberOf(name) })
+
+		shares := map[*host]float64{}
+		for _, c := range members {
+			shares[c.host]++
+		}
+		for h := range shares {
+			shares[h] /= float64(len(members))
+		}
+		return shares
+	}
+
+	return !client.memberOf(service) && slices.ContainsFunc([]string{client.service, client.alias}, func(own string) bool {
+		return own != "" && maps.Equal(findShares(own), findShares(service))
+	})
 }
 
 // policiesConverged checks which policies restrict a container, and which sources they permit.
