@@ -132,7 +132,7 @@ func TestDefaultReleasesLoseNothing(t *testing.T) {
 
 	for _, step := range []struct{ script, prints, page string }{
 		{"echo VERSION=2 >.env; dnet compose up", "updated app in", "hello-2"},
-		{"sed -i s/=hello/=welcome/ code/run; dnet compose up", "code/run", "welcome-2"},
+		{"sed -i s/=hello/=welcome/ code/run; dnet compose up --dry-run; dnet compose up", "code/run", "welcome-2"},
 		{"! VERSION=bad dnet compose up", "app is rolled back", "welcome-2"},
 		{"dnet compose restart db", "changed: host1", "welcome-2"},
 		{"dnet compose up --force-recreate --no-deps proxy", "updated proxy in", "welcome-2"},
@@ -206,7 +206,9 @@ func TestGeneratedHolds(t *testing.T) {
 		t.Log(p.killInHold(command, victim, oldHome, delay))
 
 		p.fleet[0].Await(t, "! "+hasHold)
-		p.awaitPage(proxyPort, "hello-.*")
+		if change != "move" || victim != "command" { // only the command can create the container on the new host
+			p.awaitPage(proxyPort, "hello-.*")
+		}
 
 		p.run(command)
 		p.serves(p.fleet[0].Address(), proxyPort, fmt.Sprint("hello-", version))

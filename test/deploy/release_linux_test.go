@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -65,8 +64,9 @@ func TestTwoHostsToOneAndBack(t *testing.T) {
 
 	// The printed advice closes the ports on the other host.
 	p.place("host1 app", "host2")
-	_, advice, _ := strings.Cut(p.run("dnet compose up"), "only on host1, run: ")
-	advice, _, _ = strings.Cut(advice, "\n")
+	p.run("dnet compose up")
+	p.place("host1 app")
+	advice := findAdvice(t, p.fails("dnet compose up"), "to close them there, run: ")
 	p.run(advice)
 	p.serves(first.Address(), appPort, "1")
 	if page, err := testhost.Get(p.fleet[1].Address(), appPort); err == nil {
