@@ -71,6 +71,16 @@ func (o Options) needsShortcut(forward []line, dockerLinks []string) bool {
 	return slices.ContainsFunc(skipped, line.isDockersJump) && !slices.ContainsFunc(skipped, isForeign)
 }
 
+// setSelectAll adds or deletes the rule of selectAll, unless it is as wanted.
+func (s *script) setSelectAll(isWanted, exists bool) {
+	switch comment := s.options.onceComment(); {
+	case !isWanted && exists:
+		s.add(tableFilter, "-D", selectAll().text(s.prefix, comment))
+	case isWanted && !exists:
+		s.put(selectAll(), comment)
+	}
+}
+
 // passOnce adds the commands that update the rules which depend on Docker's jump to DOCKER-USER.
 func (s *script) passOnce(chains map[chainID]bool, lines []line) {
 	comment := s.options.onceComment()
@@ -82,12 +92,7 @@ func (s *script) passOnce(chains map[chainID]bool, lines []line) {
 
 	if chains[chainID{tableFilter, s.prefix + chainOwn}] {
 		lacksJump := chains[chainID{tableFilter, chainUser}] && !slices.ContainsFunc(forward, line.isDockersJump)
-		switch selectsAll := slices.ContainsFunc(in(s.prefix+chainOwn), isOnce); {
-		case !lacksJump && selectsAll:
-			s.add(tableFilter, "-D", selectAll().text(s.prefix, comment))
-		case lacksJump && !selectsAll:
-			s.put(selectAll(), comment)
-		}
+		s.setSelectAll(lacksJump, slices.ContainsFunc(in(s.prefix+chainOwn), isOnce))
 	}
 
 	links := dockerLinks(lines)

@@ -111,7 +111,7 @@ func (s *storedImage) putInClassicStore() {
 	for i, layer := range [][]byte{s.base, s.top} {
 		var split bytes.Buffer
 		compressor := gzip.NewWriter(&split)
-		stream, err := asm.NewInputTarStream(bytes.NewReader(layer), storage.NewJSONPacker(compressor), nil)
+		stream, done, err := asm.NewInputTarStreamWithDone(bytes.NewReader(layer), storage.NewJSONPacker(compressor), nil)
 		s.check(err)
 
 		archive := tar.NewReader(stream)
@@ -120,7 +120,7 @@ func (s *storedImage) putInClassicStore() {
 		contents, err := io.ReadAll(archive)
 		s.check(err)
 		_, err = io.Copy(io.Discard, stream)
-		s.check(errors.Join(err, compressor.Close()))
+		s.check(errors.Join(err, <-done, compressor.Close()))
 
 		s.writeInRoot(fmt.Sprintf("overlay2/cache%d/diff/%s", i, header.Name), contents)
 		s.writeInRoot("image/overlay2/layerdb/"+chainIDs[i]+"/cache-id", fmt.Append(nil, "cache", i))

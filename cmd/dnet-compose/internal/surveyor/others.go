@@ -15,7 +15,10 @@ import (
 // that has only names of its own reads them only until it has its data and networks.
 func (s *surveyor) readOthers(ctx context.Context) error {
 	createsContainers := s.want.Cluster && s.want.Lock && len(s.want.Files) > 0
-	if s.store == nil || !(s.want.Others || (createsContainers && (s.project.MayShare() || s.getsNewResources()))) {
+	if s.store == nil {
+		return nil
+	}
+	if mayCollide := createsContainers && (s.project.MayShare() || s.getsNewResources()); !mayCollide && !s.want.Others {
 		return nil
 	}
 

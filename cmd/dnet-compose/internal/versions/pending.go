@@ -169,23 +169,30 @@ func (h *ServiceVersions) findVersionOn(hostID string, fingerprints []string) *V
 	return nil
 }
 
+// changesService reports whether the deployment has changed a service, given its effect.
+func (r *Record) changesService(service string, found effect, outcome Outcome) bool {
+	recorded, next := r.Of(service), r.Pending.Next[service]
+
+	hasNewFiles := recorded.Current != nil && len(found.replicas) > 0 && !slices.Equal(recorded.Current.Mounts, next.Mounts)
+	// A failed command counts even if it has left no trace, or a rollback would undo the deployment before it.
+	hasTriedVersion := !next.Equal(recorded.Current) && (found.hasGainedHost || (!outcome.Succeeded && !r.Pending.IsRollback))
+	hasMoved := found.hasGainedHost && found.hasLostHost
+
+	return found.hasReplaced || found.hasBroughtFiles || hasMoved || hasNewFiles || hasTriedVersion
+}
+
 // settleService updates the versions of one of the deployment's services, and reports whether the service has changed.
 func (r *Record) settleService(service string, outcome Outcome) (isChanged bool) {
 	recorded := r.Of(service)
 	next := r.Pending.Next[service]
 	found := r.findEffect(service, outcome)
 
-	isSame := next.Equal(recorded.Current)
-	hasNewFiles := recorded.Current != nil && len(found.replicas) > 0 && !slices.Equal(recorded.Current.Mounts, next.Mounts)
-	// A failed command counts even if it has left no trace, or a rollback would undo the deployment before it.
-	hasTriedVersion := !isSame && (found.hasGainedHost || (!outcome.Succeeded && !r.Pending.IsRollback))
-	hasMoved := found.hasGainedHost && found.hasLostHost
-
-	isChanged = found.hasReplaced || found.hasBroughtFiles || hasMoved || hasNewFiles || hasTriedVersion
+	isChanged = r.changesService(service, found, outcome)
 	if !isChanged && len(found.replicas) == 0 {
 		return false
 	}
 
+	isSame := next.Equal(recorded.Current)
 	next.Replicas = found.replicas
 	if next.Equal(recorded.Previous) { // a host that was left out may still run the version that returns
 		next.keepAbsentReplicas(recorded.Previous, outcome)
