@@ -79,7 +79,8 @@ func (p project) finishUpdate() {
 	p.run(`yes | dnet compose up --yes >log 2>&1 & until grep -q 'host1: up' log; do kill -0 $!; sleep 0.05; done
 		kill -STOP $!; ! dnet compose stop; kill -CONT $!; wait $!; cat log`, "another command is changing project site", "volume site_data keeps its labels")
 	p.run("echo input | dnet compose exec -T db cat /data/rows -", "row\ninput")
-	if out := p.run("dnet compose up; dnet compose ps", "changed: none;"); strings.Contains(out, "note:") {
+	p.run("dnet compose up", "changed: none;")
+	if out := p.run("dnet compose ps"); strings.Contains(out, "note:") {
 		p.t.Errorf("the project is up to date, and has notes:\n%s", out)
 	}
 }
