@@ -167,8 +167,9 @@ func TestDockerAPIListsAHeldContainer(t *testing.T) {
 		must(s.Cluster, s.here.EditContainer(s.T.Context(), successor.Sandbox, func(sb *engine.Sandbox, _ []*engine.Endpoint) { sb.Runtime.Health = "" }))
 		wantRouted("once it is healthy", "new")
 
-		s.beginHold(successor)
 		stop(s.Cluster, successor)
+		wantRouted("after its crash", "old")
+
 		s.Advance(holdLife)
 		wantRouted("after the hold")
 	})

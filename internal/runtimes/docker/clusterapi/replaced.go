@@ -10,7 +10,7 @@ import (
 // the route, and answer 404 instead of waiting.
 
 // keepReplaced takes a map of changed containers, in which nil means removed. It puts each held container back as it was last
-// shown, until its service has a healthy container again.
+// shown, whenever its service has no healthy container.
 func (c *Catalog) keepReplaced(v *cnm.View, shown *snapshot, changed map[key]*container) {
 	isHeld := func(one *container) bool {
 		return slices.ContainsFunc(one.attachments, func(a attachment) bool { return cnm.HoldsIn(v, a.network.ID).Replaces(a.ID) })
@@ -29,7 +29,9 @@ func (c *Catalog) keepReplaced(v *cnm.View, shown *snapshot, changed map[key]*co
 			continue
 		}
 
-		delete(c.replaced, k)
+		if !isHeld(last) { // until then, the successor may crash
+			delete(c.replaced, k)
+		}
 		if _, isDecided := changed[k]; !isDecided {
 			changed[k] = replicas[k]
 		}
