@@ -172,3 +172,25 @@ services:
 		s.cycled("host1 stops db; host1 starts db; host2 stops cache; host2 stops web; host2 starts web")
 	})
 }
+
+func TestFailedOptionalDependencyUndoesNoWorkingService(t *testing.T) {
+	const file = "services: {job: {image: job}, web: {image: app, depends_on: {job: {condition: service_completed_successfully, required: false}}}}"
+
+	for image, want := range map[string]string{"2": "2", exitsWithError: "1"} {
+		withSite(t, func(s *fakeSite) {
+			s.Image("host1", "job", completes)
+			s.Image("host1", "app", "1")
+			s.place(file, "host1 job web")
+			s.succeeds("up")
+
+			s.Image("host1", "job", exitsWithError)
+			s.Image("host1", "app", image)
+			output := s.fails("up")
+
+			containers := s.Observe("host1").Containers
+			if !slices.ContainsFunc(containers, func(c story.Container) bool { return c.Service == "web" && c.Image == want && c.Started != "" }) {
+				t.Errorf("with the image %s, the host has %+v:\n%s", image, containers, output)
+			}
+		})
+	}
+}

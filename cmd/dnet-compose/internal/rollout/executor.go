@@ -245,6 +245,11 @@ func (e *Executor) AwaitVerdicts(ctx context.Context, services []string) (busy [
 	return e.watcher.AwaitVerdicts(ctx, services)
 }
 
+// ListUnaffected calls health.Watcher.ListUnaffected after AwaitVerdicts.
+func (e *Executor) ListUnaffected(err error, services []string) []string {
+	return e.watcher.ListUnaffected(err, services)
+}
+
 // verify runs the final checks: the containers that the command started must be ready and, after "up", no
 // published port may be in conflict.
 func (e *Executor) verify(ctx context.Context) error {
