@@ -127,7 +127,10 @@ func TestFromLaptop(t *testing.T) {
 		t.Errorf("an update warns of the hosts' files, or writes into the checkout:\n%s", output)
 	}
 	alice.run("dnet compose exec -T --on host2 web cat /run/secrets/token /motd", "new\nhello")
-	alice.run("echo seed >seed; dnet compose run --rm -T -v ./seed:/seed:ro db cat /seed /data/rows", "seed\nrow")
+
+	const withSeed = "echo seed >seed; dnet compose run --rm -T -v ./seed:/seed:ro db cat /seed /data/rows"
+	alice.run(findAdvice(t, alice.fails(withSeed), "close the directory first: "))
+	alice.run(withSeed, "seed\nrow")
 
 	const withUploads = "VERSION=2 dnet compose --profile uploads "
 	output = alice.fails("mkdir uploads; echo photo >uploads/a; " + withUploads + "up --yes")
