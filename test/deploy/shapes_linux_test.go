@@ -92,7 +92,7 @@ func (p project) move() {
 	p.run("docker compose up -d; docker compose run --rm web wget -qO- db", "db/")
 	p.runs("web|db|")
 	p.place("host1 web", "host2 db web")
-	p.run("dnet compose up")
+	p.run(findAdvice(p.t, p.fails("dnet compose up", "are open on host3"), "to close them there, run: "))
 	p.serves("192.0.2.1", 8080, "2 2")
 }
 
@@ -143,7 +143,8 @@ func (p project) guest() {
 	}
 	p.run("docker run -d --name other --network proxy --network-alias web -e VERSION=other box; dnet compose up; docker compose up -d || true")
 	p.runs("|web|web")
-	p.serves("192.0.2.1", 8083, "guest guest")
+	p.serves("192.0.2.2", 8083, "guest guest")
+	p.fails("busybox wget -qO- 192.0.2.1:8083", "refused")
 	p.run("dnet compose exec web wget -qO- other", "other/")
 	p.down()
 	p.run("dnet network inspect proxy; dnet compose up")
