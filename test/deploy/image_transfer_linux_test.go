@@ -123,7 +123,9 @@ func BenchmarkGoalNewLayer(b *testing.B) {
 
 	hosts := newRelease(b, 3, withContainerdStore(1, 2, 3), func(h *host) { install(b, h, binaries.Previous(b)) }).fleet
 	installBuildx(b, hosts[0])
-	laptop := newLaptop(b, hosts)
+	laptop := newLaptop(b, hosts, func(h *host) { // a laptop usually shares the first host's programs
+		h.BootScript = strings.ReplaceAll(h.BootScript, hosts[0].Programs, binaries.Dir(b, programNames()...))
+	})
 	check(b, os.CopyFS(filepath.Join(laptop.Dir, "previous"), os.DirFS(binaries.Previous(b))))
 
 	timeRelease := func(programs, dnet, name string) float64 {
