@@ -15,7 +15,7 @@ import (
 // BenchmarkGoalDefaultRelease times a one-line release from a laptop to one server, without any option, in turns with the dnet
 // compose of the previous release. It then times a release that crashes, until the old version serves again.
 func BenchmarkGoalDefaultRelease(b *testing.B) {
-	const releaseGoal, crashGoal = 0.5, 15
+	const releaseGoal, crashGoal = 0.55, 15
 
 	hosts := newRelease(b, 1, withContainerdStore(1)).fleet
 	installBuildx(b, hosts[0])

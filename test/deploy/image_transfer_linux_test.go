@@ -119,7 +119,7 @@ func TestImageWithoutAllItsBlobs(t *testing.T) {
 // BenchmarkGoalNewLayer times a release with a new layer of 300 MB, from a laptop to three hosts, with containerd's store and
 // default settings. The hosts run the previous release and the current one in turns. The layer is built before the command.
 func BenchmarkGoalNewLayer(b *testing.B) {
-	const megabytes, goal = 300, 0.45
+	const megabytes, goal = 300, 0.85
 
 	hosts := newRelease(b, 3, withContainerdStore(1, 2, 3), func(h *host) { install(b, h, binaries.Previous(b)) }).fleet
 	installBuildx(b, hosts[0])

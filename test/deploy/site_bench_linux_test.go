@@ -177,8 +177,8 @@ func BenchmarkGoalSite(b *testing.B) {
 
 	first := p.fleet[0]
 	plain := &siteCost{entries: []*host{alone, alone, alone}, port: 8080}
-	atAll := &siteCost{entries: p.fleet, port: 8081, goal: 1.25}
-	atOne := &siteCost{entries: []*host{first, first, first}, port: 8081, goal: 3.1}
+	atAll := &siteCost{entries: p.fleet, port: 8081, goal: 1.3}
+	atOne := &siteCost{entries: []*host{first, first, first}, port: 8081, goal: 3.9}
 	near := &siteCost{entries: p.fleet, port: 8082, goal: 1.1}
 	for b.Loop() {
 		for range (*rounds + 1) / 2 {

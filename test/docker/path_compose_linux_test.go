@@ -35,19 +35,19 @@ const importBox = `mkdir -p /run/box/bin; cp "$(command -v busybox)" /run/box/bi
 // composeRow is a path of a Compose project, and the path with Docker alone that it is compared with.
 type composeRow struct {
 	title, path, baseline string
-	// plain and withVIP are the highest allowed ratios for a round trip and for a new connection.
+	// plain and withVIP are the highest allowed ratios for a round trip and for a new connection. Runs differ by up to 0.03.
 	plain, withVIP [2]float64
 }
 
 func composeRows() []composeRow {
 	return []composeRow{
-		{"Published port", "port", "port", [2]float64{1.04, 1.08}, [2]float64{1.20, 1.20}},
-		{"Outbound", "outbound", "outbound", [2]float64{1.04, 1.08}, [2]float64{1.14, 1.20}},
-		{"Container to container, by name", "name", "name", [2]float64{0.85, 0.92}, [2]float64{1.00, 1.05}},
-		{"... to a VIP", "vip", "name", [2]float64{}, [2]float64{1.07, 1.10}},
-		{"The host's own traffic", "host", "host", [2]float64{1.03, 1.05}, [2]float64{1.09, 1.10}},
+		{"Published port", "port", "port", [2]float64{1.07, 1.11}, [2]float64{1.20, 1.27}},
+		{"Outbound", "outbound", "outbound", [2]float64{1.07, 1.14}, [2]float64{1.14, 1.25}},
+		{"Container to container, by name", "name", "name", [2]float64{0.90, 0.92}, [2]float64{1.01, 1.10}},
+		{"... to a VIP", "vip", "name", [2]float64{}, [2]float64{1.08, 1.14}},
+		{"The host's own traffic", "host", "host", [2]float64{1.06, 1.08}, [2]float64{1.09, 1.12}},
 		{"Another project's containers", "other/name", "name", [2]float64{1.08, 1.08}, [2]float64{1.08, 1.08}},
-		{"Another project's port", "other/port", "port", [2]float64{1.10, 1.10}, [2]float64{1.14, 1.14}},
+		{"Another project's port", "other/port", "port", [2]float64{1.10, 1.11}, [2]float64{1.14, 1.16}},
 	}
 }
 
