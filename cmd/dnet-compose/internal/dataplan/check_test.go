@@ -28,6 +28,7 @@ type scene struct {
 	//	HOST marks SOURCE [PROJECT]      HOST runs SERVICE [SOURCE[:ro]]   HOST shares VOLUME
 	//	HOST fills SOURCE                HOST empties SOURCE               HOST unlabels (its volume)
 	//	HOST renews (its container)      HOST balances (likewise)          HOST suspends (likewise, as a move does)
+	//	HOST awaits (its container is a placeholder)                       HOST lends (its container is another project's)
 	//	HOST STATE SERVICE SOURCE [TARGET|ro|-] [unseen]
 	//
 	// The last is an entry of the record. Its target is /data by default, and "-" is none, as release 0.9.0 writes it.
@@ -100,6 +101,10 @@ func addFact(s *surveytest.Site, host, verb string, words []string) {
 		h.Containers[0].Labels[project.LabelService] = "db"
 	case "suspends":
 		h.Containers[0].Names[0] = survey.MovingName(h.Containers[0].Names[0], survey.RestartPolicy{})
+	case "awaits":
+		h.Containers[0].Labels[project.LabelHash] = survey.PlaceholderHash
+	case "lends":
+		h.Containers[0].Labels[project.LabelProject] = "staging"
 	case "runs":
 		addContainer(h, words[0], words[1])
 	default:

@@ -55,3 +55,19 @@ volumes: {data: , lent: {external: true}}`), "a web;b web db")
 	staging := Down(p, s.Survey, plan.Request{Services: p.All(), Selectors: []string{"--project-name=staging"}}, Removal{})
 	projecttest.Contains(t, "down beside an orphan", outline(staging), "dnet compose --project-name=staging --profile '*' down --remove-orphans")
 }
+
+func TestOnlyDownWithVolumesOfAllServicesDeletesCopies(t *testing.T) {
+	p := surveytest.Place(t, projecttest.Load(t, "services: {web: {image: x}}"), "a web;b web")
+	s := surveytest.NewSite()
+	surveytest.StartContainer(s.B, "web")
+
+	for _, test := range []struct {
+		named         []string
+		volumes, want bool
+	}{{nil, true, true}, {nil, false, false}, {[]string{"web"}, true, false}} {
+		planned := Down(p, s.Survey, plan.Request{Named: test.named, Services: p.All()}, Removal{Volumes: test.volumes})
+		if got := strings.Contains(outline(planned), "delete the unchanged copies"); got != test.want {
+			t.Errorf("%+v: %s", test, outline(planned))
+		}
+	}
+}
