@@ -95,8 +95,11 @@ func TestGuard(t *testing.T) {
 				check(t, process.Wait())
 			}
 
-			close(started)
-			if got := <-started; got != test.want || len(started) > 0 {
+			var got string
+			if len(started) > 0 {
+				got = <-started
+			}
+			if got != test.want || len(started) > 0 {
 				t.Errorf("the guard has started %q and %d more, want %q", got, len(started), test.want)
 			}
 		})
