@@ -201,9 +201,9 @@ func TestGeneratedHolds(t *testing.T) {
 			p.run(fmt.Sprintf("echo VERSION=%d >.env", version))
 		}
 
-		delay := time.Duration(random.IntN(1500)) * time.Millisecond
-		t.Logf("seed %d: the %s is killed %v into the hold of a %s on %s", seed, victim, delay, change, oldHome.Name)
-		t.Log(p.killInHold(command, victim, oldHome, delay))
+		afterStop := random.IntN(2) == 0
+		t.Logf("seed %d: the %s is killed in a %s on %s; after the stop: %t", seed, victim, change, oldHome.Name, afterStop)
+		t.Log(p.killInHold(command, victim, oldHome, afterStop))
 
 		p.fleet[0].Await(t, "! "+hasHold)
 		if change != "move" || victim != "command" { // only the command can create the container on the new host
@@ -224,9 +224,11 @@ func TestGeneratedHolds(t *testing.T) {
 	}
 }
 
-// killInHold runs a command, and kills it, or the agent or the daemon of a host, some time after its hold has begun. It starts the
-// daemon again, and returns the command's output.
-func (p project) killInHold(command, victim string, h *host, delay time.Duration) string {
+// killInHold runs a command, and kills it, or the agent or the daemon of a host, once its hold has begun or the old container has
+// stopped. It starts the daemon again, and returns the command's output.
+func (p project) killInHold(command, victim string, h *host, afterStop bool) string {
+	old := h.Run(p.t, "docker inspect --format '{{.State.Pid}}' backend")
+
 	printed := make(chan string, 1)
 	go func() {
 		output, _ := p.try("echo $$ >/run/command.pid; exec " + command) // it may survive
@@ -234,7 +236,9 @@ func (p project) killInHold(command, victim string, h *host, delay time.Duration
 	}()
 
 	p.fleet[0].Await(p.t, hasHold)
-	time.Sleep(delay)
+	if afterStop {
+		h.Await(p.t, "test ! -e /proc/"+old)
+	}
 
 	switch victim {
 	case "command":
