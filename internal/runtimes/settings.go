@@ -53,8 +53,11 @@ type Containers struct {
 	// answerTime is defaultAnswerTime, except in tests.
 	answerTime time.Duration
 
-	mu       sync.Mutex          // guards the fields below
+	mu       sync.Mutex          // guards settings
 	settings map[string]settings // by container ID
+
+	// restartingMu guards the fields below. It is held while the checkpoints are read, so concurrent requests share one read.
+	restartingMu sync.Mutex
 	// restarting is the result of listRestarting at the time restartingRead.
 	restarting     []container
 	restartingRead time.Time

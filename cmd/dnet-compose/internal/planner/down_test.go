@@ -71,3 +71,14 @@ func TestOnlyDownWithVolumesOfAllServicesDeletesCopies(t *testing.T) {
 		}
 	}
 }
+
+func TestDownKeepsTheCopiesBehindAnotherContainersVolume(t *testing.T) {
+	p := surveytest.Place(t, projecttest.Load(t, "services: {web: {image: x}}"), "a web;b web")
+	s := surveytest.NewSite()
+	s.B.Volumes = []survey.Volume{{Name: "conf", Driver: "local", Options: map[string]string{"o": "bind", "device": "/srv/app/conf"}}}
+	s.B.Containers = []survey.Container{{ID: "visitor", Mounts: []survey.Mount{{Type: "volume", Name: "conf", Source: "/volumes/conf"}}}}
+
+	planned := Down(p, s.Survey, plan.Request{Services: p.All()}, Removal{Volumes: true})
+	deletion, _ := planned.Actions[len(planned.Actions)-1].(plan.DeleteCopies)
+	projecttest.Prints(t, "the paths that stay", deletion.Mounted, "[/srv/app/conf]")
+}
