@@ -108,6 +108,34 @@ func TestRenamedServiceDoesNotReturn(t *testing.T) {
 	})
 }
 
+func TestServiceWithoutOverlayMovesOnlyFromARemovedHost(t *testing.T) {
+	const file = `services: {web: {image: app}, cron: {image: app, network_mode: host}, metrics: {image: app, network_mode: host},
+		sidecar: {image: app, network_mode: "service:web"}}`
+
+	withSite(t, func(s *fakeSite) {
+		s.place(file, "host1 metrics;host3 web cron metrics sidecar")
+		s.releaseImages("1")
+		s.Power("host3", false)
+
+		s.fails("up", "1. dnet cluster rm --force host3\n2. in compose.hosts, move cron, sidecar, web to the line of another host")
+
+		s.place(file, "host1 web cron metrics sidecar;host3")
+		refusal := s.fails("up --without host3 --yes", `service "cron" is on no overlay network`,
+			"if host3 is lost for good:\n1. dnet cluster rm --force host3\n2. dnet compose up --without host3")
+		s.did("")
+
+		s.place(file, "host1 web metrics sidecar;host3 cron")
+		if output := s.succeeds("up --without host3", `warning: service "metrics" is on no overlay network`); strings.Contains(output, `"sidecar" is on no`) {
+			t.Errorf("the sidecar cannot start without web, but up prints:\n%s", output)
+		}
+
+		s.hosts = s.hosts[:2]
+		s.place(file, "host1 web cron metrics sidecar;host3")
+		s.followSteps(refusal)
+		s.wantRunning("host1", "cron metrics sidecar web")
+	})
+}
+
 const withTwoVolumes = `{services: {web: {image: app}, db: {image: app, volumes: ["data:/data"], environment: {PASSWORD: hunter2}},
 	uploads: {image: app, volumes: ["files:/files"]}}, volumes: {data: {}, files: {}}}`
 

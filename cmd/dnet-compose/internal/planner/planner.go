@@ -76,6 +76,7 @@ func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 	}
 
 	planner.checkStart()
+	planner.checkUnstoppable()
 	planner.Include(planner.data.CheckVolumes())
 	planner.checkPorts()
 	planner.checkEntryHosts()

@@ -18,7 +18,9 @@ type obstacles struct {
 	silentHosts []string
 	// withoutData lists the services that would start without their data.
 	withoutData []string
-	needsQuorum bool
+	// hostsToRemove are the members that would run a moved service a second time on their return.
+	hostsToRemove []string
+	needsQuorum   bool
 }
 
 // checkData includes the checks of package dataplan.
@@ -60,7 +62,7 @@ func (p *planner) listForecasts(service string) []plan.Forecast {
 // adviseRecovery adds the last refusal, if the checks have found an obstacle.
 func (p *planner) adviseRecovery() {
 	found := p.obstacles
-	if len(found.silentHosts)+len(found.withoutData) == 0 && !found.needsQuorum {
+	if len(found.silentHosts)+len(found.withoutData)+len(found.hostsToRemove) == 0 && !found.needsQuorum {
 		return
 	}
 
@@ -90,6 +92,9 @@ func (p *planner) adviseRecovery() {
 	var steps []string
 	if p.Cluster.LacksQuorum() {
 		steps = append(steps, p.Cluster.Command("cluster recover"))
+	}
+	if hosts := lists.SortUnique(slices.Concat(found.hostsToRemove, lists.FlatMap(stranded, p.listHostsToRemove))); len(hosts) > 0 {
+		steps = append(steps, p.Cluster.Command("cluster rm --force", hosts...))
 	}
 	if len(stranded) > 0 {
 		steps = append(steps, fmt.Sprintf("in %s, move %s to the line of another host, and keep the lost host's line", p.project.FileName(), lists.Join(stranded)))
