@@ -25,7 +25,10 @@ func healthySetUps() []setUp {
 	remove := on(1, "dnet container rm --force odd")
 	return []setUp{
 		{"no internet, and a name server on the LAN", offline, online},
-		{"no internet, and no name server", inOrder(offline, on(1, ": >/etc/resolv.conf")), online},
+		{
+			"no internet, and no name server", inOrder(offline, onBoth(": >/etc/resolv.conf")),
+			inOrder(online, on(2, "echo nameserver "+testhost.Router+" >/etc/resolv.conf")),
+		},
 		{
 			"no internet, and a local forwarder that gets no answers",
 			inOrder(offline, useNameServer("127.0.0.2"), on(1, "dnsmasq --conf-file=/dev/null --user=root --pid-file=/run/dnsmasq.pid -R -h -z -a 127.0.0.2 --server 192.0.2.250")),

@@ -20,7 +20,7 @@ func applicationFaults() []fault {
 	const replica = "--cap-add NET_ADMIN --label com.docker.compose.service=front --label com.docker.compose.project=shop"
 	const rebooted = "has not run since its host rebooted; it has no restart policy"
 	project := func(name string) string {
-		return "--network-alias pg --label com.docker.compose.service=pg --label com.docker.compose.project=" + name
+		return "--network-alias pg --label com.docker.compose.config-hash=1 --label com.docker.compose.service=pg --label com.docker.compose.project=" + name
 	}
 	return []fault{{
 		name: "hung-server", cause: "A server hangs, or is out of file descriptors", undo: noRemote("hung"),
