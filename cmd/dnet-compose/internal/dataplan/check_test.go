@@ -228,6 +228,7 @@ func TestMountGetsAnotherSource(t *testing.T) {
 	const moved = `refused: service "db" has its data in "/old/data" on b, and would get "/srv/app/data"...move the data...up --leave-data db`
 	const afterDown = "b live db /old/data; b has /old/data"
 	const renamed = `{db: {image: x, volumes: ["other:/data"]}}`
+	const onNFS = `{db: {image: x, volumes: ["nfs:/data"]}}`
 
 	runChecks(t, []checkCase{
 		{"after down", scene{withPath, "a;b db", afterDown}, "", moved},
@@ -255,7 +256,10 @@ func TestMountGetsAnotherSource(t *testing.T) {
 		{"a removed mount", scene{"", "a;b db", "b live db data; b has data; b live db other /x; b has other"}, "", ""},
 		{"a second mount", scene{`{db: {image: x, volumes: ["data:/data", "other:/x"]}}`, "a;b db", "b live db data; b has data"}, "", ""},
 		{"another volume", scene{renamed, "a;b db", "b live db data; b has data"}, "", "refused:...in volume data on b, and would get volume other...copy the data"},
-		{"to shared storage", scene{`{db: {image: x, volumes: ["nfs:/data", "other:/x"]}}`, "a;b db", "b live db data; b has data"}, "", ""},
+		{"to shared storage", scene{onNFS, "a;b db", "b live db data; b has data"}, "", "refused:...in volume data on b, and would get volume nfs...--leave-data db"},
+		{"with --leave-data", scene{onNFS, "a;b db", "b live db data; b has data"}, "leave", ""},
+		{"the data is on shared storage", scene{onNFS, "a;b db", "b live db data; b shares nfs"}, "", ""},
+		{"a removed mount beside shared storage", scene{onNFS, "a;b db", "b live db other /x; b has other; b shares nfs"}, "", ""},
 		{"from shared storage", scene{"", "a;b db", "b shares nfs; b runs db nfs"}, "", ""},
 		{"from an anonymous volume", scene{"", "a;b db", "b runs db " + anonymous}, "", ""},
 		{"from a volume that it only read", scene{"", "a;b db", "b live db other ro; b has other"}, "", ""},
