@@ -48,10 +48,13 @@ func (p *Planner) willEqual(h *survey.Facts, path string) bool {
 		return false
 	}
 
-	// The copy leaves out writable mounts below the path, and the host's own or edited files (Kept).
+	// The copy leaves out writable mounts below the path, and the files that stay on the host as they are.
 	containsWritablePath := slices.ContainsFunc(p.project.WritablePaths(), func(data string) bool {
 		return mounted.Below(data, path)
 	})
 
-	return !containsWritablePath && !h.Files.Trees[path].HasOthers && len(mounted.Compare(p.Files, h.Files, path).Kept) == 0
+	d := mounted.Compare(p.Files, h.Files, path)
+	staying := slices.Concat(d.Kept, d.Untracked, d.Unclaimed, d.Missing, d.Denied.CompareHere, d.Denied.CompareThere)
+
+	return !containsWritablePath && !h.Files.Trees[path].HasOthers && len(staying) == 0
 }

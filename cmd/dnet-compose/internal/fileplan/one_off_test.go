@@ -48,6 +48,7 @@ func TestRunMountsOnAnotherHost(t *testing.T) {
 func TestRunRefusesOtherContents(t *testing.T) {
 	model := loadMounts(t, "")
 	tooLarge := func(tree *mounted.Tree) { tree.TooLarge = true }
+	unreadable := mounted.Entry{Kind: mounted.File, Unreadable: true}
 
 	for name, change := range map[string]func(*fileSite){
 		"too large here":  func(s *fileSite) { changeTree(s.Files, sitePath, tooLarge) },
@@ -55,6 +56,13 @@ func TestRunRefusesOtherContents(t *testing.T) {
 		"edited there":    func(s *fileSite) { s.B.Files.Trees[sitePath].Entries["index"] = newFileEntry("edited") },
 		"unlisted files":  func(s *fileSite) { changeTree(s.B.Files, sitePath, func(tree *mounted.Tree) { tree.HasOthers = true }) },
 		"data inside":     func(s *fileSite) { s.placed = surveytest.Place(t, loadMounts(t, "./site/uploads:/uploads"), "a;b web") },
+
+		"empty here": func(s *fileSite) { s.setFiles(sitePath, contents{}, contents{"index": "1"}) },
+		"a copy of unknown origin": func(s *fileSite) {
+			s.B.Files.Trees[sitePath].Entries["dump"] = mounted.Entry{Kind: mounted.File, Unchanged: true}
+		},
+		"unreadable here":  func(s *fileSite) { s.Files.Trees[sitePath].Entries["index"] = unreadable },
+		"unreadable there": func(s *fileSite) { s.B.Files.Trees[sitePath].Entries["index"] = unreadable },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newFileSite(t, model, "a;b web")
