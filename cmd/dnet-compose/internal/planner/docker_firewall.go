@@ -183,7 +183,8 @@ func (t takenPort) isCoveredBy(entry string) bool {
 }
 
 // isPublishedByPlugin reports whether dnet already publishes a port for one of a service's containers on a host. Docker does
-// not list such ports, but dnet holds a socket for each. If the sockets cannot tell, it assumes so.
+// not list such ports, but dnet holds a socket for each. The sockets cannot tell for a stopped container, or for a port that dnet
+// chooses. Such a port counts as published only if the service's settings are unchanged.
 func (p *planner) isPublishedByPlugin(h *survey.Facts, service string, port takenPort) bool {
 	isHeld := slices.ContainsFunc(h.Sockets, func(socket agent.Socket) bool {
 		bound := socket.Address.Addr()
@@ -191,6 +192,7 @@ func (p *planner) isPublishedByPlugin(h *survey.Facts, service string, port take
 		return coversAddress && socket.Protocol == port.Protocol && int(socket.Address.Port()) == port.Port
 	})
 	return slices.ContainsFunc(h.ContainersOf(p.project, service), func(container survey.Container) bool {
-		return h.PublishesByPlugin(container) && (isHeld || port.Port == 0 || !container.Running())
+		isUnseen := port.Port == 0 || !container.Running()
+		return h.PublishesByPlugin(container) && (isHeld || (isUnseen && p.overrides.CompareSettings(h, service, container) == survey.Unchanged))
 	})
 }

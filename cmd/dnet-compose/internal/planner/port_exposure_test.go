@@ -43,7 +43,6 @@ func TestOnlyAHeldSocketExcusesTheBypass(t *testing.T) {
 		{"the same address", "192.0.2.2:9090:80", "tcp", "192.0.2.2:9090", bypassWarned},
 		{"loopback", "192.0.2.2:9090:80", "tcp", "127.0.0.1:9090", bypassRefused},
 		{"another protocol", "9090:80", "udp", "0.0.0.0:9090", bypassRefused},
-		{"a port that dnet chooses", "80", "tcp", "0.0.0.0:32768", bypassWarned},
 	} {
 		s := siteRunning("b web")
 		deployOverlay(s.B)
@@ -53,6 +52,23 @@ func TestOnlyAHeldSocketExcusesTheBypass(t *testing.T) {
 		bound := netip.MustParseAddrPort(test.bound)
 		s.B.Containers[0].Ports = []survey.Port{{IP: bound.Addr().String(), Type: test.protocol, PublicPort: int(bound.Port())}}
 		s.B.Sockets = []agent.Socket{{Protocol: test.protocol, Address: bound}}
+
+		wantVerdict(t, test.name, placeServices(t, "web: {image: x, ports: ['"+test.port+"']}", "a;b web;network default: one_interface"), s, test.want)
+	}
+}
+
+// No socket shows the ports of a stopped container, or which port dnet has chosen for whom.
+func TestUnseenPortIsExcusedOnlyForUnchangedSettings(t *testing.T) {
+	for _, test := range []struct{ name, containers, port, want string }{
+		{"a stopped container", "b web-=", "9090:80", bypassWarned},
+		{"it is edited", "b web-", "9090:80", bypassRefused},
+		{"a port that dnet chooses", "b web=", "80", bypassWarned},
+		{"that is edited", "b web", "80", bypassRefused},
+	} {
+		s := siteRunning(test.containers)
+		deployOverlay(s.B)
+		s.B.Networks[len(s.B.Networks)-1].Options[cnm.OptOneInterface] = "true"
+		s.B.PortSettings.NoIPTables = true
 
 		wantVerdict(t, test.name, placeServices(t, "web: {image: x, ports: ['"+test.port+"']}", "a;b web;network default: one_interface"), s, test.want)
 	}
