@@ -46,6 +46,35 @@ func TestMovedMountGetsOnlyTheCheckoutsChanges(t *testing.T) {
 	}
 }
 
+func TestMovedMountIsNotExposed(t *testing.T) {
+	model := loadMounts(t, "./site:/site")
+
+	for name, test := range map[string]struct {
+		directory mounted.Entry
+		refusal   string
+	}{
+		"an open directory":   {mounted.Entry{Kind: mounted.Directory, Mode: 0o755}, `b would let other users read "/srv/app/site/index"`},
+		"a closed directory":  {directory: mounted.Entry{Kind: mounted.Directory, Mode: 0o700}},
+		"a missing directory": {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newFileSite(t, model, "a;b web")
+			s.setFiles(sitePath, contents{"index": "1"}, nil)
+			s.track(sitePath)
+			s.Listings[sitePath] = mounted.Listing{IsKnown: true}
+			s.relocate()
+			s.A.Files = newTreeReport(newDeployedTree(sitePath, contents{"index": "1"}))
+			s.B.Files.Parents["/srv/app"] = test.directory
+
+			_, planned := s.stageFiles(&plan.MoveData{From: "a", To: "b", Data: []plan.Data{{Path: sitePath}}})
+			checkRefusal(t, planned, test.refusal)
+			if len(planned.Warnings) > 0 {
+				t.Errorf("got the warnings %q", planned.Warnings)
+			}
+		})
+	}
+}
+
 func TestEmptyDirectoryIsCreatedOrRefused(t *testing.T) {
 	model := loadMounts(t, "./site:/site")
 

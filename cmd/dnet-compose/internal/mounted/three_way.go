@@ -144,6 +144,7 @@ func CompareMoved(project, from, to *Report, root string) Difference {
 	for _, change := range d.Changes {
 		written[change.Path] = true
 	}
+	d.Exposures = findArrivingExposures(project, &host, root, d, written)
 
 	project = project.forHost(&host, root)
 	tree := project.Trees[root]
@@ -159,6 +160,21 @@ func CompareMoved(project, from, to *Report, root string) Difference {
 	}
 
 	return d
+}
+
+// findArrivingExposures returns the exposures of a moved mount, once d has created its parents. All its files are new to the host.
+func findArrivingExposures(project, host *Report, root string, d Difference, written map[string]bool) []Exposure {
+	c := newComparison(project, host, root)
+	c.Changes, c.Parents, c.Above = d.Changes, d.Parents, d.Above
+
+	c.addExposures(slices.DeleteFunc(sortedNames(c.projectTree), func(name string) bool {
+		return c.hostTree.Entries[name].isMissing() && !written[filepath.Join(c.hostTree.Real, name)]
+	}))
+	for i := range c.Exposures {
+		c.Exposures[i].IsNew = true
+	}
+
+	return c.Exposures
 }
 
 // compareParents returns the changes that create the missing directories above a host's mount.
