@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/projecttest"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 )
@@ -86,4 +87,25 @@ func TestTaskFindsTheHostOfADirectory(t *testing.T) {
 		projecttest.Prints(t, test.name, FindTaskHosts(p, s.Survey, []string{"backup"}), "{[b] [b] true}")
 		wantMessages(t, test.name, New(p, s.Survey, requestFor("run backup a")).CheckData(), "refused:...without the live copy...--on b")
 	}
+}
+
+// The service already runs on b, and the Compose file now adds the mount.
+func TestNewMountGetsTheLiveCopy(t *testing.T) {
+	const onA = "a live db data; a has data; b runs db"
+
+	runChecks(t, []checkCase{
+		{"its former volume", scene{"", "a;b db", onA}, "", "refused:...would leave its data on a: volume data...--move-data db=a"},
+		{"that of a removed service", scene{"", "a;b db", "a live pg data; a has data; b runs db"}, "", "refused:...would leave its data on a"},
+		{"on a host that is left out", scene{"", "a;b db", "c live db data; b runs db"}, "", "refused:...on c, which is left out"},
+		{"beside another service's copy", scene{withReader, "a;b db view", onA + "; b runs view data:ro"}, "", "refused:...would leave its data on a"},
+		{"--leave-data", scene{"", "a;b db", onA}, "leave", ""},
+		{"start adds no mount", scene{"", "a;b db", onA}, "start", ""},
+		{"the copy is on its own host", scene{"", "a;b db", "b live db data; b has data; b runs db"}, "", ""},
+		{"a new volume", scene{"", "a;b db", "b runs db"}, "", ""},
+	})
+
+	p, s := scene{"", "a;b db", onA}.build(t)
+	planner := New(p, s.Survey, requestFor("move a"))
+	wantMessages(t, "--move-data", planner.CheckData(), "")
+	projecttest.Prints(t, "the moves", lists.Map(planner.Moves, describeMove), "[a>b [volume data] [db writes] []]")
 }
