@@ -86,11 +86,8 @@ func (s *Store) deleteRecorded(directory string, checksums *checksumList, paths 
 	}
 	defer root.Close() //nolint:errcheck // nothing is written
 
-	directories := map[string]fileRecord{}
+	records := maps.Clone(checksums.Files)
 	for _, path := range paths {
-		if describe(path).Kind == Directory {
-			directories[path] = checksums.Files[pathKey(path)]
-		}
 		delete(checksums.Files, pathKey(path))
 	}
 	if err := s.writeList(directory, checksums); err != nil {
@@ -99,9 +96,12 @@ func (s *Store) deleteRecorded(directory string, checksums *checksumList, paths 
 
 	for _, path := range slices.Backward(paths) {
 		failure := root.Remove(relative(directory, path))
-		if record, isDirectory := directories[path]; isDirectory && failure != nil { // it has other files
-			checksums.Files[pathKey(path)] = record
-		} else if !errors.Is(failure, fs.ErrNotExist) {
+		if failure == nil || errors.Is(failure, fs.ErrNotExist) {
+			continue
+		}
+
+		checksums.Files[pathKey(path)] = records[pathKey(path)]
+		if describe(path).Kind != Directory { // a directory may have other files
 			err = errors.Join(err, failure)
 		}
 	}

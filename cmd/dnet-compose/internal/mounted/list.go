@@ -130,7 +130,8 @@ func (s *Store) lockList(ctx context.Context, directory string) (*filelock.Lock,
 }
 
 // annotate completes a scanned tree: it adds each file's marks and each directory's identity, and sets Unchanged for
-// the entries whose fingerprint is still one that the list has recorded. It also adds the marks of the files that are gone.
+// the entries whose fingerprint is still one that the list has recorded. It also adds the marks of the files that are gone, or
+// that an unreadable directory hides.
 func (l *checksumList) annotate(tree Tree, skipped []string) Tree {
 	tree.Marks = map[string][]Mark{}
 	tree.Identities = map[string]string{}
@@ -155,7 +156,7 @@ func (l *checksumList) annotate(tree Tree, skipped []string) Tree {
 	skipped = selectInside(tree.Real, skipped)
 	for name, record := range records {
 		path := filepath.Join(tree.Real, name)
-		if tree.Entries[name].isMissing() && record.isSettled() && !belowAny(path, skipped) && describe(path).isMissing() {
+		if tree.Entries[name].isMissing() && record.isSettled() && !belowAny(path, skipped) && (tree.isHidden(name) || describe(path).isMissing()) {
 			tree.Marks[name] = record.Marks
 		}
 	}

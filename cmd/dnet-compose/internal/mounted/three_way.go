@@ -31,7 +31,19 @@ func (t Tree) listRemoved() []string {
 }
 
 func (t Tree) isRemoved(name string) bool {
-	return t.Entries[name].isMissing() && len(t.Marks[name]) > 0
+	return t.Entries[name].isMissing() && len(t.Marks[name]) > 0 && !t.isHidden(name)
+}
+
+// isHidden reports whether a name lies below a directory that the login may not list.
+func (t Tree) isHidden(name string) bool {
+	for name != filepath.Dir(name) {
+		name = filepath.Dir(name)
+		if entry := t.Entries[name]; entry.Kind == Directory && entry.Unreadable {
+			return true
+		}
+	}
+
+	return false
 }
 
 // ListUnknown returns the names of the project's entries that a host has neither described nor recorded. Entries below an unknown
@@ -81,10 +93,11 @@ func (c *comparison) isChangedInProject(top string) bool {
 	return false
 }
 
-// isOutdatedUnseen reports whether the project has a newer version of a file that the host's login may not read.
+// isOutdatedUnseen reports whether the project has a newer version of a file that the host's login may not read, or of a
+// file in such a directory.
 func (c *comparison) isOutdatedUnseen(name string) bool {
 	inProject := c.projectTree.Entries[name]
-	if inProject.exists() && len(c.hostTree.Marks[name]) > 0 && inProject.Kind != Directory {
+	if inProject.exists() && len(c.hostTree.Marks[name]) > 0 {
 		return c.isChangedInProject(name)
 	}
 
