@@ -163,3 +163,12 @@ func TestMountIsEmptyWithOnlyDirectoriesAndPlaceholders(t *testing.T) {
 		}
 	}
 }
+
+func TestNestedIgnoreFileCountsOutsideARepository(t *testing.T) {
+	p := newPair(t)
+	p.sh(p.project, "mkdir conf; touch conf/a conf/key; echo key >conf/.gitignore")
+
+	if l := p.readListing(".", true); !l.HasIgnoreFile || fmt.Sprint(l.Undecided) != "[conf/.gitignore conf/a]" {
+		t.Errorf("the listing is %+v", l)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,7 +28,7 @@ type Listing struct {
 	// IsKnown is true if the mount is in a repository, and Git has answered. Failure is Git's error, if it has not.
 	IsKnown bool
 	Failure error
-	// HasIgnoreFile is true if there is no repository, and the project's .gitignore has decided the other files.
+	// HasIgnoreFile is true if there is no repository, and the project's .gitignore files have decided the other files.
 	HasIgnoreFile bool
 	IsFile        bool
 
@@ -92,7 +93,7 @@ func listWorkTree(ctx context.Context, top, directory string, paths []string, wi
 	case top != "" && !repo.isUnrelatedTo(ctx, directory):
 		found.Failure = repo.addFiles(ctx, &found, paths, withOthers)
 		found.IsKnown = found.Failure == nil
-	case withOthers && describe(filepath.Join(directory, ".gitignore")).exists():
+	case withOthers && hasIgnoreFile(directory, slices.Contains(paths, directory)):
 		found.Failure = withEmptyRepository(ctx, directory, func(empty repository) error {
 			return empty.addFiles(ctx, &found, paths, withOthers)
 		})
@@ -102,6 +103,26 @@ func listWorkTree(ctx context.Context, top, directory string, paths []string, wi
 	if found.Failure != nil {
 		return Listing{Failure: found.Failure}
 	}
+
+	return found
+}
+
+// hasIgnoreFile reports whether a project has a .gitignore. It searches the subdirectories only if the whole project is mounted,
+// because any other mount is listed only for its tracked files.
+func hasIgnoreFile(directory string, isMounted bool) bool {
+	const name = ".gitignore"
+
+	found := describe(filepath.Join(directory, name)).exists()
+	if found || !isMounted {
+		return found
+	}
+
+	_ = filepath.WalkDir(directory, func(path string, _ fs.DirEntry, _ error) error { // the scan reports unreadable directories
+		if found = filepath.Base(path) == name; found {
+			return fs.SkipAll
+		}
+		return nil
+	})
 
 	return found
 }
