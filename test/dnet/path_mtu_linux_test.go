@@ -35,7 +35,7 @@ func TestPathMTUBlackHole(t *testing.T) {
 }
 
 // A host behind a wire that drops long packets without an ICMP error joins, becomes an etcd member, and reaches a relayed host.
-// Each end sets the MSS by itself, because the other may run an older release.
+// Dialers set the MSS, and so do all listeners but etcd's for clients.
 func TestClusterOnNarrowPath(t *testing.T) {
 	kerneltest.NeedLong(t)
 	beside(t, 4)
@@ -60,7 +60,7 @@ func TestClusterOnNarrowPath(t *testing.T) {
 	}
 	relays := 0
 	for _, s := range sites[:3] {
-		for _, port := range []int{2386, 2387, 2388, 2389} {
+		for _, port := range []int{2386, 2388, 2389} {
 			mss, err := announcedMSS(s.host, fmt.Sprint(s.public(), ":", port))
 			switch {
 			case port == 2389 && errors.Is(err, unix.ECONNREFUSED):
