@@ -84,7 +84,7 @@ func TestMoveCompose(t *testing.T) {
 		if out, err := first.try("dnet compose up"); err == nil || !strings.Contains(out, "is unhealthy") || !strings.Contains(out, "changed: host1; unchanged: host2, host3") {
 			t.Errorf("the update does not stop at host1:\n%s", out)
 		}
-		check(t, blogServes(t, c.hosts, c.hosts[1:]))
+		check(t, blogServes(t, c.hosts, c.hosts)) // host1 is rolled back
 		for _, h := range c.hosts {
 			h.pullNginx(t)
 		}
@@ -154,8 +154,9 @@ func blogServes(t *testing.T, entries, hosts []*host) error {
 	}
 	slices.Sort(want)
 	for _, h := range entries {
+		// When the client comes to a host, that host may keep its connections for some seconds.
 		var answers []string
-		for range 60 {
+		for end := time.Now().Add(10 * time.Second); len(answers) < 60 || (balanced(answers, want) != nil && time.Now().Before(end)); {
 			name, err := h.get()
 			if err != nil {
 				return err
