@@ -114,10 +114,9 @@ func TestProjectWithoutRegistry(t *testing.T) {
 	})
 	stage(t, "it returns", func(t *testing.T) {
 		third.powerOn(t)
-		third.Await(t, "docker exec blog-web-1 true")
-		await(t, "the site with host3", func() error { return blogServes(t, d.hosts, d.hosts) })
-		wantVersion(t, 2, third)
-		d.run(t, "dnet compose ps", `host3 runs an older or different version of service "web"`)
+		await(t, "the site without the old version", func() error { return blogServes(t, d.hosts, up) })
+		third.Await(t, `test "$(docker inspect --format '{{.State.Running}}' blog-web-1)" = false`)
+		d.run(t, "dnet compose ps", `container "blog-web-1" on host3 may not serve`)
 		d.run(t, "dnet compose up", "changed: host3;")
 		wantVersion(t, 3, d.hosts...)
 		check(t, blogServes(t, d.hosts, d.hosts))
