@@ -20,8 +20,8 @@ import (
 const busyPause = 100 * time.Millisecond
 
 // TestApplicationOnOneServer follows the guides on a laptop without root, for a server that has only Docker, sshd and a
-// sudo login. Clients add notes and uploads from the first deployment on. No request may fail, and nothing that the
-// application has acknowledged may be lost.
+// sudo login. Clients add notes and uploads from the first deployment on. No request may fail, except for those to a
+// crashing server without start-first. Nothing that the application has acknowledged may be lost.
 func TestApplicationOnOneServer(t *testing.T) {
 	r := newOneServerReader(t)
 	own, server := r.laptops["client"], r.hosts[0]
@@ -37,15 +37,16 @@ func TestApplicationOnOneServer(t *testing.T) {
 		server.requireOutput(t, queryNotes+"'SELECT max(name) FROM migrations'", "002_author.sql")
 	})
 	stage(t, "bad release", func(t *testing.T) {
-		describeWeb := "docker inspect --format '{{.Image}} {{.State.Health.Status}}' " + findContainers("web")
-		before := server.Run(t, describeWeb)
-
-		for _, step := range (lesson{failurePage, nil}).steps(t) {
-			r.do(t, step)
-			if strings.Contains(step.Text, "# fails") {
-				server.requireOutput(t, describeWeb, before)
-			}
-		}
+		r.releaseBadVersion(t, func() {
+			// gunicorn listens before it loads the application, and takes the waiting requests with it.
+			r.notes.awaitSuccess(t)
+			t.Log("these notes have failed:", errors.Join(r.notes.takeFailures()...))
+		})
+	})
+	stage(t, "bad release with start-first", func(t *testing.T) {
+		r.runInExample(t, "echo 'service web: start-first' >>compose.hosts; dnet compose up")
+		r.releaseBadVersion(t, func() {})
+		r.runInExample(t, "git restore compose.hosts; dnet compose up")
 		r.requireNoFailure(t)
 	})
 	stage(t, "upgrade dnet", func(t *testing.T) {
@@ -121,6 +122,22 @@ func (r *oneServerReader) requireNoFailure(t *testing.T) {
 			t.Fatalf("requests have failed:\n%v", errors.Join(failures...))
 		}
 	}
+}
+
+// releaseBadVersion follows the guide on a failed release. It calls afterRollback before it checks that no request has failed.
+func (r *oneServerReader) releaseBadVersion(t *testing.T, afterRollback func()) {
+	server := r.hosts[0]
+	describeWeb := "docker inspect --format '{{.Image}} {{.State.Health.Status}}' " + findContainers("web")
+	before := server.Run(t, describeWeb)
+
+	for _, step := range (lesson{failurePage, nil}).steps(t) {
+		r.do(t, step)
+		if strings.Contains(step.Text, "# fails") {
+			server.requireOutput(t, describeWeb, before)
+			afterRollback()
+		}
+	}
+	r.requireNoFailure(t)
 }
 
 // addStaging follows the guide, and checks that staging and production share no data.
