@@ -3,6 +3,7 @@ package story
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -201,6 +202,10 @@ func (s *writableStory) deploy() {
 	flags := []string{"--yes"}
 
 	for range maxAttempts {
+		if slices.Contains(flags, overwriteFlag) {
+			s.allowSettingAside()
+		}
+
 		output, ok := s.site.Up(fault, flags...)
 		s.notef("up %v %v: %t\n%s", flags, fault, ok, output)
 		s.checkWritten()
@@ -265,12 +270,16 @@ func (s *writableStory) resolveConflict(path string) (flags []string) {
 	}
 
 	s.tally["overwritten files"]++
+
+	return []string{overwriteFlag}
+}
+
+// allowSettingAside notes that the user agrees to overwrite the present conflicts, which include those of an earlier attempt's stop.
+func (s *writableStory) allowSettingAside() {
 	for _, writes := range s.written {
 		for other, write := range writes {
 			write.mayBeSetAside = write.mayBeSetAside || (s.tracked[other] != "" && s.tracked[other] != write.base)
 			writes[other] = write
 		}
 	}
-
-	return []string{overwriteFlag}
 }

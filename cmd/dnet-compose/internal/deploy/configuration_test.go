@@ -186,11 +186,15 @@ func TestGeneratedWritableMounts(t *testing.T) {
 	first := kerneltest.Seed(t) % 1e6
 	tally := story.Tally{}
 
+	seeds := []uint64{782944} // a container writes at its stop during an up with --overwrite-files
 	for i := range countSeeds(4, 200) {
-		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
+		seeds = append(seeds, first+i)
+	}
+	for _, seed := range seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			withSite(t, func(s *fakeSite) {
 				s.useLaptop("alice")
-				story.RunWritable(s.t, checkoutSite{s}, first+i, edits, tally)
+				story.RunWritable(s.t, checkoutSite{s}, seed, edits, tally)
 			})
 		})
 	}
