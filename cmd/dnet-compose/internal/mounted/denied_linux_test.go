@@ -3,6 +3,8 @@ package mounted
 import (
 	"path/filepath"
 	"testing"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
 func TestChangeInAClosedDirectoryIsDenied(t *testing.T) {
@@ -21,7 +23,7 @@ func TestChangeInAClosedDirectoryIsDenied(t *testing.T) {
 
 		var report Report
 		var err error
-		p.check(runWithoutCapabilities(func() { report, err = p.store.Scan(p.newQuery(p.host, "conf", nil)) }))
+		p.check(kerneltest.WithoutCapabilities(func() { report, err = p.store.Scan(p.newQuery(p.host, "conf", nil)) }))
 		p.check(err)
 		tree := report.Trees[filepath.Join(p.host, "conf")]
 		report.Trees["conf"] = tree
@@ -44,7 +46,7 @@ func TestFailedDeletionIsRepeated(t *testing.T) {
 
 	deletion := Deletion{Project: "app", Directory: p.host}
 	var err error
-	p.check(runWithoutCapabilities(func() { err = p.store.DeleteCopies(t.Context(), deletion) }))
+	p.check(kerneltest.WithoutCapabilities(func() { err = p.store.DeleteCopies(t.Context(), deletion) }))
 	if err == nil {
 		t.Error("a file in a read-only directory counts as deleted")
 	}

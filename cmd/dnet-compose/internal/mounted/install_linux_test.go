@@ -6,13 +6,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
-	"unsafe"
 
-	"golang.org/x/sys/unix"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
 // installEdited copies the mount "conf" with edited changes. It runs a script on the host between Stage and Install.
@@ -116,37 +114,11 @@ func TestSyncReachesTheLastOfManyFiles(t *testing.T) {
 	}
 }
 
-// runWithoutHardLinks calls a function on a thread whose hard links fail, as they do on FAT.
-func runWithoutHardLinks(t *testing.T, run func() error) error {
-	filter := []unix.SockFilter{
-		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // the number of the system call
-		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_LINKAT, Jf: 1},
-		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(unix.EPERM)},
-		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW},
-	}
-	program := &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
-
-	result := make(chan error)
-	go func() {
-		runtime.LockOSThread() // never unlocked, so no other goroutine gets the filter
-
-		if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
-			t.Error(err)
-		}
-		if _, _, errno := unix.Syscall(unix.SYS_PRCTL, unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(program))); errno != 0 {
-			t.Error(errno)
-		}
-		result <- run()
-	}()
-
-	return <-result
-}
-
 func TestClaimsAndPinsNeedNoHardLinks(t *testing.T) {
 	p := newPair(t)
 	p.sh(p.host, "mkdir conf; echo 1 >conf/a")
 
-	p.check(runWithoutHardLinks(t, func() error {
+	p.check(kerneltest.WithoutHardLinks(func() error {
 		for _, name := range []string{"first", "second"} {
 			owners, err := ClaimDirectory(Claim{Directory: p.host, Projects: []string{name}})
 			if !slices.Equal(owners, []string{"first"}) || err != nil {

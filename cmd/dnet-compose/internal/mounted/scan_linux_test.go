@@ -5,34 +5,16 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
 func joinEntryNames(tree Tree) string {
 	return strings.Join(slices.Sorted(maps.Keys(tree.Entries)), " ")
-}
-
-// runWithoutCapabilities calls a function on a thread to which the modes of files apply, even if the tests run as root.
-func runWithoutCapabilities(run func()) error {
-	result := make(chan error)
-	go func() {
-		runtime.LockOSThread() // the thread ends with the goroutine
-
-		var none [2]unix.CapUserData
-		err := unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0])
-		if err == nil {
-			run()
-		}
-		result <- err
-	}()
-
-	return <-result
 }
 
 func TestListedMountHasOnlyTheNamedFiles(t *testing.T) {
@@ -125,7 +107,7 @@ func TestClosedDirectoryIsNotEmpty(t *testing.T) {
 	t.Cleanup(func() { p.sh(p.project, "chmod 700 conf/closed") })
 	root := filepath.Join(p.project, "conf")
 
-	p.check(runWithoutCapabilities(func() {
+	p.check(kerneltest.WithoutCapabilities(func() {
 		if tree := scanTree(root, nil, MaxFiles, MaxBytes); !tree.Entries["closed"].Unreadable || tree.Entries["."].Unreadable {
 			t.Errorf("the mount has %+v", tree.Entries)
 		}
