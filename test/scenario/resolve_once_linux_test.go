@@ -153,6 +153,9 @@ func (s *onceSite) restartBesideAbsentHost() error {
 	absent := s.host(3)
 	fault := []model.Fault{model.Stopped, model.PoweredOff}[s.random.IntN(2)]
 	s.note("# %s is %v", absent, fault)
+	if fault == model.Stopped { // a host that answers probes is never fenced, so a single container gets another address
+		delete(s.resolved, onceSingle)
+	}
 
 	return inOrder(
 		func() error { return s.fail(absent, fault) },
