@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/docker/libnetwork/client"
@@ -30,6 +29,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/surveytest"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/util/faketime"
 )
 
 const (
@@ -98,7 +98,7 @@ func simulate(t *testing.T, sc scenario, test func(*testing.T, *simulation)) {
 
 	p := surveytest.Place(t, projecttest.Load(t, simulatedFile), simulatedHosts)
 
-	synctest.Test(t, func(t *testing.T) {
+	faketime.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 		defer cancel()
 
@@ -323,3 +323,6 @@ func (s *simulation) checkEnd(err error, wantError string, seconds int) {
 		s.t.Errorf("the wait ends after %v, want %v", waited, want)
 	}
 }
+
+// advanceClock lets virtual time pass.
+func advanceClock(by time.Duration) { time.Sleep(by) }

@@ -123,7 +123,7 @@ func TestRecheckFindsALaterFailure(t *testing.T) {
 		"cannot be inspected": {scenario{started: first + "1s silent"}, "Internal Server Error", 2},
 	}, func(s *simulation) error {
 		s.mustAwaitAll()
-		time.Sleep(2 * time.Second)
+		advanceClock(2 * time.Second)
 
 		return s.watcher.Recheck(s.ctx)
 	})

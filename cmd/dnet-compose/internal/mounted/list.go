@@ -156,7 +156,8 @@ func (l *checksumList) annotate(tree Tree, skipped []string) Tree {
 	skipped = selectInside(tree.Real, skipped)
 	for name, record := range records {
 		path := filepath.Join(tree.Real, name)
-		if tree.Entries[name].isMissing() && record.isSettled() && !belowAny(path, skipped) && (tree.isHidden(name) || describe(path).isMissing()) {
+		isUndescribed := tree.Entries[name].isMissing() && record.isSettled() && !belowAny(path, skipped)
+		if isUndescribed && (tree.isHidden(name) || describe(path).isMissing()) {
 			tree.Marks[name] = record.Marks
 		}
 	}
