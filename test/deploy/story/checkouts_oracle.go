@@ -49,7 +49,8 @@ func (s *checkoutStory) checkRefusal(before map[string]files, output string) {
 	for _, host := range s.runs {
 		for path, content := range before[host] {
 			isForeign := content != before[s.from][path] && !s.checkouts[s.from].deployed[host+" "+content]
-			if isForeign && hasLineWith(output, host+" ", path, overwriteFlag) {
+			isNamed := hasLineWith(output, host+" ", path, overwriteFlag) || hasLineWith(output, host+" has changed", path)
+			if isForeign && isNamed {
 				return
 			}
 		}

@@ -20,6 +20,8 @@ type oracle struct {
 	jobStart time.Time
 	// hasRolledBack is true if the last up has failed, and has rolled services back.
 	hasRolledBack bool
+	// mayBeKilled is true if the last command had the fault Kill.
+	mayBeKilled bool
 	// volumes and own hold contents that must never change, keyed by "host:name". own is for files that were written
 	// directly on a host, rather than copied there.
 	volumes, own map[string]string
@@ -58,8 +60,15 @@ func (s *story) observe(afterCommand bool) {
 		s.checkStarts(before)
 		s.checkScratch(before)
 		s.checkNeighbours(before)
-		s.checkConditions()
+		s.checkConditions(before)
 	}
+}
+
+// observeCommand is observe after a command with a fault, which may be the zero Fault.
+func (s *story) observeCommand(fault Fault) {
+	s.mayBeKilled = fault.Kind == Kill
+	s.observe(true)
+	s.mayBeKilled = false
 }
 
 // checkStarts replays the container events of a command. A single-host service must never run twice, and must not start away

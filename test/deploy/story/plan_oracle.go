@@ -66,8 +66,8 @@ func (s *story) checkScratch(before map[string]Host) {
 }
 
 // checkConditions checks that a command has started no container before its conditions could be met. Both the job and
-// the first health check take a second.
-func (s *story) checkConditions() {
+// the first health check take a second. After a kill, a host starts the stopped services of the step all at once, as Docker does at a boot.
+func (s *story) checkConditions(before map[string]Host) {
 	const atLeast = 500 * time.Millisecond
 
 	for host, h := range s.state {
@@ -87,7 +87,9 @@ func (s *story) checkConditions() {
 			}
 
 			lead := e.Time.Sub(s.lastStart(*dependency, host))
-			if lead < 0 || (v.condition == "service_healthy" && lead < atLeast) {
+			hasRun := slices.ContainsFunc(before[host].Containers, func(c Container) bool { return c.Service == v.name && c.Started != "" })
+			mayBeResumed := s.mayBeKilled && hasRun && lead == 0
+			if lead < 0 || (v.condition == "service_healthy" && lead < atLeast && !mayBeResumed) {
 				s.fatalf("%s starts on %s %s after %s, with the condition %s", v.name, host, lead, dependency.name, v.condition)
 			}
 			s.tally[v.condition]++

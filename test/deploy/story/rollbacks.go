@@ -46,7 +46,7 @@ func (s *story) rollBack(fault Fault, services []string) bool {
 	output, ok := s.site.RollBack(fault, services...)
 	s.notef("rollback %v: %t\n\t%s", fault, ok, strings.ReplaceAll(strings.TrimSpace(output), "\n", "\n\t"))
 
-	s.observe(true)
+	s.observeCommand(fault)
 	s.checkPrintedCommands(output)
 	if !maps.Equal(files, s.state[Hosts()[0]].Files) {
 		s.fatalf("the rollback has changed the user's files")

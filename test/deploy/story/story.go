@@ -261,6 +261,10 @@ func (s *story) deploy(last project) {
 		s.write()
 		output, ok = s.up(Fault{}, flags)
 	}
+	if !ok && s.giveUpConflictingEdits(output) {
+		flags = append(flags, overwriteFlag)
+		output, ok = s.up(Fault{}, flags)
+	}
 	if !ok && s.seed%3 != 0 {
 		output, ok = s.tryMoves(output, flags)
 	}
@@ -283,6 +287,20 @@ func (s *story) deploy(last project) {
 	}
 	s.checkUnchanged(before, "a further up")
 	clear(s.mayLeave)
+}
+
+// giveUpConflictingEdits forgets the edits on hosts that a refusal names as conflicts, and reports whether there are any.
+func (s *story) giveUpConflictingEdits(refusal string) (found bool) {
+	for _, key := range sorted(s.own) {
+		host, path, _ := strings.Cut(key, ":")
+		if hasLineWith(refusal, host+" has changed", "/"+path) {
+			delete(s.own, key)
+			s.tally["overwritten files"]++
+			found = true
+		}
+	}
+
+	return found
 }
 
 func (s *story) usualFlags() []string {
@@ -332,7 +350,7 @@ func (s *story) runUp(fault Fault, flags []string) (output string, ok bool) {
 	s.notef("up %s %v: %t\n\t%s", strings.Join(flags, " "), fault, ok, strings.ReplaceAll(strings.TrimSpace(output), "\n", "\n\t"))
 	s.tally["ups"]++
 	s.hasRolledBack = strings.Contains(output, " goes back to its version ")
-	s.observe(true)
+	s.observeCommand(fault)
 	s.hasRolledBack = false
 	s.checkPrintedCommands(output)
 	switch {

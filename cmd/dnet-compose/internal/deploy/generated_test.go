@@ -18,7 +18,8 @@ func TestGeneratedDeployments(t *testing.T) {
 	tally := story.Tally{}
 	// While a host is down, the first of these removes a service, and the second renames and moves one that has data.
 	// The third interrupts the update of a service with two containers on a host. The fourth restarts a dependency.
-	list := []uint64{492707, 492772, 906160, 981076}
+	// In the fifth, a host has edited a file that the checkout then changes. The sixth kills a step with a dependency.
+	list := []uint64{492707, 492772, 906160, 981076, 672384, 672093}
 	for i := range countSeeds(14, 400) {
 		list = append(list, first+i)
 	}
