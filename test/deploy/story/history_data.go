@@ -13,8 +13,8 @@ const dataVolume = Name + "_data"
 var (
 	// advisedUp matches the arguments of a printed "up".
 	advisedUp = regexp.MustCompile(`(?m)dnet compose \S+ up( .*)?$`)
-	// advisedLater matches the advice for after the return of a host that is off.
-	advisedLater = regexp.MustCompile(`when it is back, run: .*`)
+	// advisedLater matches the advice for after the return of a host that is off, or after a restore.
+	advisedLater = regexp.MustCompile(`when it is back, run: .*|restore your backup.*\n\d\. .*`)
 	// advisedFlag matches a flag that a refusal says to add.
 	advisedFlag = regexp.MustCompile(`add (--leave-data db)`)
 	// advisedRemoval matches advice to delete a copy of the data, which no message may give.
