@@ -323,6 +323,3 @@ func (s *simulation) checkEnd(err error, wantError string, seconds int) {
 		s.t.Errorf("the wait ends after %v, want %v", waited, want)
 	}
 }
-
-// advanceClock lets virtual time pass.
-func advanceClock(by time.Duration) { time.Sleep(by) }

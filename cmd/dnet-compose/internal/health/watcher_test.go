@@ -8,6 +8,7 @@ import (
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/projecttest"
+	"github.com/docker/libnetwork/internal/util/faketime"
 )
 
 // waitCase is a scenario, and the error and the second at which a wait in it ends.
@@ -123,7 +124,8 @@ func TestRecheckFindsALaterFailure(t *testing.T) {
 		"cannot be inspected": {scenario{started: first + "1s silent"}, "Internal Server Error", 2},
 	}, func(s *simulation) error {
 		s.mustAwaitAll()
-		advanceClock(2 * time.Second)
+		time.Sleep(2 * time.Second)
+		faketime.Wait()
 
 		return s.watcher.Recheck(s.ctx)
 	})
