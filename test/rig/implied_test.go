@@ -50,3 +50,32 @@ func TestImpliedServiceGoesWithItsLastAlias(t *testing.T) {
 		}
 	})
 }
+
+// A container that names a service keeps it in existence, whichever host deletes the service.
+func TestDeletedServiceReturnsForItsBackend(t *testing.T) {
+	for name, backendHost := range map[string]int{"backend on the deleting host": 0, "backend on another host": 1} {
+		t.Run(name, func(t *testing.T) {
+			rig.Run(t, 2, func(c *rig.Cluster) {
+				n, h := c.CreateNetwork("shop", false), c.Hosts()[0]
+				declared, err := h.CreateEndpoint(c.T.Context(), engine.Endpoint{Name: "web", NetworkID: n.ID, Balanced: true, MyAliases: []string{"www"}})
+				if err != nil {
+					c.T.Fatal(err)
+				}
+				c.Hosts()[backendHost].MustAttach(n, engine.Endpoint{Name: "backend", Service: "web"})
+				c.Advance(time.Minute)
+
+				if err := h.DeleteEndpoint(c.T.Context(), declared, false); err != nil {
+					c.T.Fatal(err)
+				}
+				c.Advance(time.Minute)
+
+				for _, host := range c.Hosts() {
+					d := cnm.DirectoryOf(host.View(), n.ID)
+					if !d.IsService("web") || d.IsService("www") {
+						c.T.Errorf("%s: web is a service: %t, and so is its old alias: %t; want only web", host, d.IsService("web"), d.IsService("www"))
+					}
+				}
+			})
+		})
+	}
+}
