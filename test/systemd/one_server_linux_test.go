@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -40,7 +41,11 @@ func TestApplicationOnOneServer(t *testing.T) {
 		r.releaseBadVersion(t, func() {
 			// gunicorn listens before it loads the application, and takes the waiting requests with it.
 			r.notes.awaitSuccess(t)
-			t.Log("these notes have failed:", errors.Join(r.notes.takeFailures()...))
+			for _, err := range r.notes.takeFailures() {
+				if !strings.HasSuffix(err.Error(), "502 Bad Gateway") && !errors.Is(err, context.DeadlineExceeded) {
+					t.Errorf("got %v, want only the proxy's 502 or a timeout", err)
+				}
+			}
 		})
 	})
 	stage(t, "bad release with start-first", func(t *testing.T) {
