@@ -427,8 +427,8 @@ func (f *Filter) retire(gone []entry) (err error) {
 			numbers = append(numbers, nftables.SetElement{Key: native(e.intent.PolicyNumber), Timeout: retireTime})
 		}
 	}
-	for some := range slices.Chunk(numbers, elementsPerMessage) {
-		err = errors.Join(err, f.conn.SetAddElements(f.sets[setRetired], some), f.conn.SetAddElements(f.sets[setRetired+routedSuffix], some))
+	if len(numbers) > 0 {
+		err = errors.Join(err, f.conn.SetAddElements(f.sets[setRetired], numbers), f.conn.SetAddElements(f.sets[setRetired+routedSuffix], numbers))
 	}
 	return err
 }

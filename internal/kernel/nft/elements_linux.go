@@ -1,6 +1,7 @@
 package nft
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -15,13 +16,12 @@ import (
 // elements holds a set's elements, by key.
 type elements map[string]nftables.SetElement
 
-// elementsPerMessage is the maximum number of set elements in one netlink message. With their comments they must fit into a
-// netlink attribute, which holds 64 KiB.
-const elementsPerMessage = 128
+// keysPerStep is the number of keys that replace changes at a time. It deletes and adds them in one transaction.
+const keysPerStep = 128
 
 // batchElements is the maximum number of set element changes in one transaction. The whole transaction must fit into a
 // socket buffer of a few megabytes.
-const batchElements = 125 * elementsPerMessage
+const batchElements = 125 * keysPerStep
 
 // replace queues the changes that turn a set's old elements (before) into its new ones (after), and flushes after every
 // batchElements changes. The caller must do the final flush, so that small changes to several sets are atomic.
@@ -42,7 +42,7 @@ func replace(conn *nftables.Conn, set *nftables.Set, before, after elements) err
 		slices.SortStableFunc(order, func(a, b string) int { return len(before[b].Key) - len(before[a].Key) })
 	}
 	queued := 0
-	for keys := range slices.Chunk(order, elementsPerMessage) {
+	for keys := range slices.Chunk(order, keysPerStep) {
 		if old := before.some(keys); len(old) > 0 {
 			if err := conn.SetDeleteElements(set, old); err != nil {
 				return err
@@ -66,11 +66,10 @@ func replace(conn *nftables.Conn, set *nftables.Set, before, after elements) err
 // readElements returns a set's elements in the form in which they are written, or none if the set does not exist.
 func (s socket) readElements(set *nftables.Set) (elements, error) {
 	found, err := s.conn.GetSetElements(set)
-	if err != nil { // the library's error lacks the errno
-		if there, err := s.has(unix.NFT_MSG_GETSET, set.Table, unix.NFTA_SET_NAME, set.Name); !there {
-			return elements{}, err
-		}
+	if errors.Is(err, unix.ENOENT) {
+		return elements{}, nil
 	}
+
 	out := make(elements, len(found))
 	for _, e := range found {
 		one := nftables.SetElement{Key: e.Key, KeyEnd: e.KeyEnd, IntervalEnd: e.IntervalEnd, Val: e.Val, Comment: strings.TrimRight(e.Comment, "\x00")}

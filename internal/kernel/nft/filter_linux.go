@@ -317,13 +317,8 @@ func (f *Filter) queue(entries []entry, do func(*nftables.Set, []nftables.SetEle
 		}
 	}
 	for _, name := range order {
-		items := bySet[name]
-		for len(items) > 0 {
-			n := min(elementsPerMessage, len(items))
-			if err := do(f.sets[name], items[:n]); err != nil {
-				return err
-			}
-			items = items[n:]
+		if err := do(f.sets[name], bySet[name]); err != nil {
+			return err
 		}
 	}
 	return nil

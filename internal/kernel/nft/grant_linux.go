@@ -100,9 +100,7 @@ func (f *Filter) sendGrants(grants []netstate.Grant) error {
 	}
 	var err error
 	each := func(do func(*nftables.Set, []nftables.SetElement) error, set string, all []nftables.SetElement) {
-		for some := range slices.Chunk(all, elementsPerMessage) {
-			err = errors.Join(err, do(f.sets[set], some))
-		}
+		err = errors.Join(err, do(f.sets[set], all))
 	}
 	for set := range keys {
 		each(f.conn.SetAddElements, set, keys[set])

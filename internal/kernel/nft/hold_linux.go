@@ -71,13 +71,13 @@ func (f *Filter) Hold(want *netstate.Hold, ports func() ([]string, error)) error
 		frames.make(f.conn, map[string]*nftables.Set{setKnown: known})
 		packets.make(f.conn, nil)
 	}
-	for names := range slices.Chunk(hold.Known, elementsPerMessage) {
-		var some []nftables.SetElement
-		for _, name := range names {
-			some = append(some, nftables.SetElement{Key: linkName(name)})
-		}
-		err = errors.Join(err, f.conn.SetAddElements(known, some))
+
+	var links []nftables.SetElement
+	for _, name := range hold.Known {
+		links = append(links, nftables.SetElement{Key: linkName(name)})
 	}
+	err = errors.Join(err, f.conn.SetAddElements(known, links))
+
 	return errno.Wrap("nftables: hold new ports", errors.Join(err, f.conn.Flush()))
 }
 

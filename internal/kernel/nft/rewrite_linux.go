@@ -92,12 +92,12 @@ func sameType(found, wanted *nftables.Set) bool {
 	flags := func(s *nftables.Set) [4]bool { return [4]bool{s.IsMap, s.Interval, s.Dynamic, s.HasTimeout} }
 	same := func(a, b nftables.SetDatatype) bool { return a.GetNFTMagic() == b.GetNFTMagic() && a.Bytes == b.Bytes }
 	switch {
-	case flags(found) != flags(wanted), wanted.Size != 0 && found.Size != wanted.Size:
+	case flags(found) != flags(wanted), wanted.Size != 0 && found.Size != wanted.Size, !same(found.KeyType, wanted.KeyType):
 		return false
-	case found.KeyType == nftables.TypeVerdict: // the nftables library reports this in place of a verdict map's key type
-		return wanted.DataType == nftables.TypeVerdict
+	case wanted.DataType == nftables.TypeVerdict: // the kernel chooses a verdict's size
+		return found.DataType.Name == wanted.DataType.Name
 	}
-	return same(found.KeyType, wanted.KeyType) && same(found.DataType, wanted.DataType)
+	return same(found.DataType, wanted.DataType)
 }
 
 // plan lists the changes that a rewrite must make to one table.

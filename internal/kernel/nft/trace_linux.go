@@ -1,7 +1,6 @@
 package nft
 
 import (
-	"bytes"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
-	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -28,8 +26,6 @@ const (
 	// traceInfix is the middle of the trace table's name, which ends in a random string. With a fixed name, a saved
 	// ruleset could not be reloaded while our process owns a table of that name.
 	traceInfix = "-flows."
-	// tableOwner is NFT_TABLE_F_OWNER, from Linux 5.12 on.
-	tableOwner = 2
 
 	setTraced = "traced" // bridge ports whose connections are logged
 	setOthers = "others" // EtherTypes that are logged on the bridge ports that are not in setTraced
@@ -68,7 +64,9 @@ type traces struct {
 func isTrace(c netstate.Change) bool { return c.Object.(netstate.Intent).Kind == netstate.Trace }
 
 func (o Options) traceTable() *nftables.Table {
-	return &nftables.Table{Name: o.Table + traceInfix + strings.ToLower(rand.Text()[:6]), Family: nftables.TableFamilyBridge}
+	name := o.Table + traceInfix + strings.ToLower(rand.Text()[:6])
+
+	return &nftables.Table{Name: name, Family: nftables.TableFamilyBridge, Flags: nftables.TableFlagOwner} // from Linux 5.12 on
 }
 
 func (o Options) tracing() layout {
@@ -197,12 +195,4 @@ func (f *Filter) CanTrace() error {
 		return cnm.E("", cnm.Unsupported, fmt.Errorf("recording connections needs Linux 5.12 or later, with CONFIG_NF_TABLES_BRIDGE: %w", err))
 	}
 	return nil
-}
-
-// ownTraceTable sets the NFT_TABLE_F_OWNER flag if the given message creates the trace table. The nftables library
-// always encodes a table's flags as zero, at the end of the message, so the last byte is patched.
-func ownTraceTable(m *netlink.Message) {
-	if bytes.Contains(m.Data, []byte(traceInfix)) {
-		m.Data[len(m.Data)-1] = tableOwner
-	}
 }

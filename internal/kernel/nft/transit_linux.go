@@ -81,8 +81,7 @@ func (t Transit) use(op string, do func(socket) error) error {
 // instances. If that total is not zero and the table is missing or damaged, Apply rewrites the table. Only in that
 // case does it call the "routed" callback, to get the links from which any packet may be forwarded.
 func (t Transit) Apply(links []string, routed func() ([]string, error)) (total int, err error) {
-	// Another instance may delete the table while we read it. The nftables library hides the errno of a failed read, so
-	// retry after any error.
+	// Another instance may delete or rewrite the table while we read it, so retry after any error.
 	for range attempts {
 		err = t.use("limit forwarding to containers", func(s socket) (err error) { total, err = t.attempt(s, links, routed); return err })
 		if err == nil {

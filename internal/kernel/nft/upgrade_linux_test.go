@@ -111,6 +111,22 @@ func TestUpgradedEqualsFresh(t *testing.T) {
 	}
 }
 
+// A map that is read back with another type than it was written with would be replaced in each upgrade.
+func TestUpgradeKeepsUnchangedMaps(t *testing.T) {
+	s := newScratch(t, nft.Options{})
+	s.apply(changes(netstate.Add, "network/1", all(t)...))
+	listMaps := func() []string {
+		return regexp.MustCompile(`map \S+ { # handle \d+`).FindAllString(s.run("nft", "--handle", "--terse", "list", "ruleset"), -1)
+	}
+
+	before := listMaps()
+	s.upgradeTo(1, nft.Options{LoopbackProxied: true})
+
+	if diff := cmp.Diff(before, listMaps()); diff != "" || len(before) == 0 {
+		t.Errorf("%d maps (-before +after):\n%s", len(before), diff)
+	}
+}
+
 // Another release may have stored a different intent in an element's comment. The upgrade must correct that, which simply
 // adding the element again would not do.
 func TestUpgradeCorrectsComments(t *testing.T) {

@@ -32,7 +32,7 @@ func rewriteZone(m *netlink.Message) {
 		const length = unix.SizeofNlAttr + 4
 		return binary.BigEndian.AppendUint32(binary.NativeEndian.AppendUint16(binary.NativeEndian.AppendUint16(nil, length), kind), value)
 	}
-	write := slices.Concat(attribute(unix.NFTA_CT_KEY, uint32(zoneStandIn)), attribute(unix.NFTA_CT_SREG, register1), attribute(unix.NFTA_CT_DIRECTION, original))
+	write := slices.Concat(attribute(unix.NFTA_CT_KEY, uint32(zoneStandIn)), attribute(unix.NFTA_CT_SREG, register1))
 	if at := bytes.Index(m.Data, write); at >= 0 {
 		copy(m.Data[at:], attribute(unix.NFTA_CT_KEY, unix.NFT_CT_ZONE))
 	}
