@@ -157,9 +157,15 @@ func (p project) runs(want string) {
 // serves checks the versions of the containers that answer at a port. It fails the test if any request fails.
 func (p project) serves(address string, port int, want string) {
 	p.t.Helper()
+	p.servesTogether([]string{address}, port, want)
+}
+
+// servesTogether is like serves, but sends the requests to several addresses in turn.
+func (p project) servesTogether(addresses []string, port int, want string) {
+	p.t.Helper()
 	var pages []string
-	for range 60 {
-		page, err := testhost.Get(address, port)
+	for i := range 60 {
+		page, err := testhost.Get(addresses[i%len(addresses)], port)
 		check(p.t, err)
 		pages = append(pages, page)
 	}
@@ -168,7 +174,7 @@ func (p project) serves(address string, port int, want string) {
 		pages[i], _, _ = strings.Cut(pages[i], "/")
 	}
 	if got := strings.Join(pages, " "); got != want {
-		p.t.Errorf("port %d of %s serves %q, want %q", port, address, got, want)
+		p.t.Errorf("port %d of %s serves %q, want %q", port, addresses, got, want)
 	}
 }
 
