@@ -100,7 +100,7 @@ func (s *site) differences(t *testing.T) {
 // The manual's words for the known differences from Docker's bridge.
 const (
 	routerLimit      = "A router must masquerade"
-	bootAddressLimit = "a Docker container that starts at boot also gets a new address"
+	bootAddressLimit = "containers with the same ports that start together need the endpoint option"
 )
 
 // TestKnownDifferencesAreDocumented finds a reworded limit without the hosts that TestTwin needs.
