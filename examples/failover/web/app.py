@@ -15,9 +15,10 @@ thread = threading.local()
 
 
 def query(statement, **values):
-    """Run a statement on this thread's connection. Connect again first if a failover has closed it."""
+    """Run a statement on this thread's connection. Connect again first unless it leads to the primary."""
     try:
-        thread.db.run("SELECT 1")
+        # This fails on a standby too, which a starting HAProxy takes for a primary until its first check.
+        thread.db.run("SET transaction_read_only = off")
     except (AttributeError, Error, OSError):
         thread.db = Connection("notes", host="proxy", password=password, timeout=5)
     return thread.db.run(statement, **values)
