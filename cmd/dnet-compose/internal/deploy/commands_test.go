@@ -35,6 +35,23 @@ func TestRunWaitsForADeployment(t *testing.T) {
 	})
 }
 
+// Docker Compose refuses no command because of another, so a script may stop a project while its "up" is still watching it.
+func TestDropInWaitsForADeployment(t *testing.T) {
+	for _, verb := range []string{"stop", "down", "restart web", "up"} {
+		t.Run(verb, func(t *testing.T) {
+			withDeployedSite(t, func(s *fakeSite) {
+				other := s.newAgent(s.hosts[1])
+				s.must(other.Lock(s.t.Context(), story.Name))
+				s.fails(verb, "holds its lock")
+
+				s.isDropIn = true
+				time.AfterFunc(time.Minute, other.close)
+				s.succeeds(verb, "waiting for another command")
+			})
+		})
+	}
+}
+
 func TestRunMountsTheUsersFiles(t *testing.T) {
 	withDeployedSite(t, func(s *fakeSite) {
 		s.Write("host1", "dump", "new")
