@@ -126,6 +126,35 @@ func TestRestartFollowsADependency(t *testing.T) {
 	}
 }
 
+// Compose's "create" stops such a dependent, so that the next "start" restarts it.
+func TestCreateStopsWhatRestartsWithADependency(t *testing.T) {
+	const file = "services: {db: {image: db}, web: {image: app, depends_on: {db: {condition: service_started, restart: true}}}}"
+
+	for lines, host := range map[string]string{
+		"host1 db;host2 web": "host2",
+		"host1 db web":       "host1",
+		"host1 db;host2 web;service web: start-first": "host2",
+	} {
+		withSite(t, func(s *fakeSite) {
+			s.Image("host1", "app", "1")
+			s.Image("host1", "db", "2")
+			s.place(file, lines)
+			s.succeeds("up")
+
+			s.Image("host1", "db", "3")
+			s.succeeds("create --dry-run", "would stop web: it depends on db")
+			s.succeeds("create", "updated db, web in ")
+			s.cycled("host1 stops db; " + host + " stops web")
+
+			s.Image("host1", "db", "4")
+			s.succeeds("create --dry-run", "would keep web")
+
+			s.succeeds("start")
+			s.cycled("host1 starts db; " + host + " starts web")
+		})
+	}
+}
+
 func TestRestartFollowsAMovedDependency(t *testing.T) {
 	const file = "services: {db: {image: app}, web: {image: app, depends_on: {db: {condition: service_started, restart: true}}}}"
 

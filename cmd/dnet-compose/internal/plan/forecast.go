@@ -8,6 +8,7 @@ const (
 	Kept      Outcome = "keep"
 	Created   Outcome = "create"
 	Started   Outcome = "start"
+	Stopped   Outcome = "stop"
 	Restarted Outcome = "restart"
 	Recreated Outcome = "recreate"
 	Removed   Outcome = "remove"
@@ -26,7 +27,7 @@ type Forecast struct {
 
 // Stops reports whether the change may stop a container.
 func (c Forecast) Stops() bool {
-	return c.Outcome == Restarted || c.Outcome == Recreated || c.Outcome == Removed
+	return c.Outcome == Stopped || c.Outcome == Restarted || c.Outcome == Recreated || c.Outcome == Removed
 }
 
 func (c Forecast) describe() string {

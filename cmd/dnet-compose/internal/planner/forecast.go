@@ -59,6 +59,12 @@ func (p *planner) forecastContainer(h *survey.Facts, service string, container s
 		if fromOwnChanges.Stops() {
 			return fromOwnChanges
 		}
+		if p.NoStart && fromDependencies.Outcome == plan.Restarted {
+			if !container.Running() {
+				return plan.Forecast{Outcome: plan.Kept}
+			}
+			fromDependencies.Outcome = plan.Stopped
+		}
 		if fromDependencies.Stops() {
 			if step.KeepOld { // a start-first service is recreated instead, as a restart would interrupt it
 				fromDependencies.Outcome = plan.Recreated
