@@ -122,7 +122,9 @@ func (s *writableStory) writeUndecided(content string) {
 
 func (s *writableStory) writeInContainer(host, path, content string, atStop bool) {
 	s.site.WriteInContainer(host, path, content, atStop, func(before string) {
-		write := containerWrite{content: content, base: s.written[host][path].base, mayBeSetAside: atStop && s.startsFirst}
+		// If the user has agreed to set a file aside, that covers what the container adds at its stop.
+		earlier := s.written[host][path]
+		write := containerWrite{content: content, base: earlier.base, mayBeSetAside: atStop && (s.startsFirst || earlier.mayBeSetAside)}
 		if strings.HasPrefix(before, fromCheckout) {
 			write.base = before
 		}

@@ -186,7 +186,8 @@ func TestGeneratedWritableMounts(t *testing.T) {
 	first := kerneltest.Seed(t) % 1e6
 	tally := story.Tally{}
 
-	seeds := []uint64{782944} // a container writes at its stop during an up with --overwrite-files
+	// A container writes at its stop during an up with --overwrite-files: to another file, and to the overwritten one.
+	seeds := []uint64{782944, 263365}
 	for i := range countSeeds(4, 200) {
 		seeds = append(seeds, first+i)
 	}
