@@ -83,6 +83,16 @@ func MayHaveHappened(err error) bool {
 	return errors.As(err, &open) && !errors.As(err, new(unsent)) && !errors.As(err, new(certain))
 }
 
+// IfUnreachable returns err if it says that a request could not be sent, so that a further call would wait in vain too.
+// Otherwise it returns nil.
+func IfUnreachable(err error) error {
+	if errors.Is(err, cnm.Unavailable) && !MayHaveHappened(err) {
+		return err
+	}
+
+	return nil
+}
+
 // Uncertain wraps err so that [MayHaveHappened] reports true for it. Callers use it when a plugin's reply was invalid,
 // because they cannot tell whether the call took effect. It returns nil if err is nil.
 func Uncertain(err error) error {

@@ -2,6 +2,7 @@ package remote_test
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -66,4 +67,51 @@ func TestStartWithoutPlugin(t *testing.T) {
 		t.Errorf("the calls are %s", calls)
 	}
 	fixture.OK(t, fixture.Must[libnetwork.Network](t)(c.NetworkByName("web")).Delete())
+}
+
+// A plugin that has returned may refuse a new endpoint or address while it has the old one, so it must not get the queued
+// calls only at their next retry.
+func TestPluginGetsDeletionsFirst(t *testing.T) {
+	for name, test := range map[string]struct {
+		options []libnetwork.NetworkOption
+		first   []string
+		then    string
+	}{
+		"network plugin": {first: []string{"NetworkDriver.Leave", "NetworkDriver.DeleteEndpoint"}, then: "NetworkDriver.CreateEndpoint"},
+		"IPAM plugin": {
+			options: []libnetwork.NetworkOption{libnetwork.NetworkOptionIpam("maker", "", nil, nil, nil)},
+			first:   []string{"IpamDriver.ReleaseAddress"}, then: "IpamDriver.RequestAddress",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := fixture.NewScratch(t)
+			m := fixture.NewMaker(t, s)
+			m.JoinAnswer = `{"InterfaceName":{"SrcName":%q,"DstPrefix":"eth"},"DisableGatewayService":true}`
+			m.Answer("IpamDriver.GetCapabilities", `{}`)
+			m.GivesAddresses()
+
+			c := s.Open(t, m.Option())
+			n := fixture.Must[libnetwork.Network](t)(c.NewNetwork("maker", "web", "", test.options...))
+			sb := fixture.Must[libnetwork.Sandbox](t)(c.NewSandbox("old"))
+			fixture.OK(t, fixture.Must[libnetwork.Endpoint](t)(n.CreateEndpoint("old")).Join(sb))
+
+			m.Stop()
+			fixture.OK(t, sb.Delete())
+			if _, err := n.CreateEndpoint("new"); err == nil {
+				t.Error("an endpoint was created while the plugin was away")
+			}
+
+			m.Called()
+			m.Start()
+			fixture.Must[libnetwork.Endpoint](t)(n.CreateEndpoint("new"))
+
+			calls := m.Called()
+			before := calls[:max(0, slices.Index(calls, test.then))]
+			for _, method := range test.first {
+				if !slices.Contains(before, method) {
+					t.Errorf("%s does not precede %s: %v", method, test.then, calls)
+				}
+			}
+		})
+	}
 }

@@ -4,6 +4,7 @@
 package outbox
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -45,15 +46,26 @@ type Outbox struct {
 	mu   sync.Mutex // guards the maps
 	open map[string]*cnm.Message
 	kept map[string]bool
-	// trying holds the keys of the messages that Try is delivering now, and that have not been dropped meanwhile.
-	trying map[string]bool
+	// attempts has the queued messages that are being delivered now.
+	attempts map[string]*attempt
 	// wake signals Run that there is a new message. Its capacity is 1.
 	wake chan struct{}
 }
 
+// attempt is one delivery of a queued message.
+type attempt struct {
+	message *cnm.Message
+	// isDropped is true if the message has been dropped meanwhile. The outbox's mutex guards it.
+	isDropped bool
+
+	// done is closed when err is set. err is nil unless the message must be retried.
+	done chan struct{}
+	err  error
+}
+
 // New returns an outbox that has nothing to send yet.
 func New(store Store, deliver Deliver, log *slog.Logger) *Outbox {
-	return &Outbox{store: store, deliver: deliver, log: log, open: make(map[string]*cnm.Message), kept: make(map[string]bool), trying: make(map[string]bool), wake: make(chan struct{}, 1)}
+	return &Outbox{store: store, deliver: deliver, log: log, open: make(map[string]*cnm.Message), kept: make(map[string]bool), attempts: make(map[string]*attempt), wake: make(chan struct{}, 1)}
 }
 
 // Call is a request that makes another process, such as a plugin, create or allocate a resource for a change.
@@ -124,7 +136,9 @@ func (o *Outbox) Drop(ctx context.Context, m *cnm.Message) {
 	o.mu.Lock()
 	delete(o.open, m.Key())
 	delete(o.kept, m.Key())
-	delete(o.trying, m.Key())
+	if running := o.attempts[m.Key()]; running != nil {
+		running.isDropped = true
+	}
 	o.mu.Unlock()
 	o.drop(ctx, m)
 }
@@ -186,32 +200,92 @@ func (o *Outbox) Run(ctx context.Context) {
 	}
 }
 
-// Try attempts to deliver each queued message once, and reports whether any remain queued. Once a recipient proves
-// unreachable, Try skips its remaining messages, to avoid delaying the messages for other recipients.
+// Try attempts to deliver each queued message once, and reports whether any remain queued.
 func (o *Outbox) Try(ctx context.Context) (left bool) {
+	return o.Flush(ctx, func(*cnm.Message) bool { return true }) != nil
+}
+
+// Flush attempts to deliver the queued messages that match, and returns the errors of those that remain queued. Once a
+// recipient proves unreachable, Flush skips its remaining messages, to avoid delaying the messages for other recipients.
+func (o *Outbox) Flush(ctx context.Context, matches func(*cnm.Message) bool) error {
 	o.mu.Lock()
-	messages := make([]*cnm.Message, 0, len(o.open))
-	for _, key := range slices.Sorted(maps.Keys(o.open)) { // key order puts messages about endpoints before those about their networks
-		messages, o.trying[key] = append(messages, o.open[key]), true
+	queued := maps.Clone(o.open)
+	for key, running := range o.attempts {
+		queued[key] = cmp.Or(queued[key], running.message)
 	}
-	clear(o.open)
 	o.mu.Unlock()
+
+	var errs []error
 	away := make(map[string]bool)
-	for _, m := range messages {
-		again := away[m.To()]
-		if !again {
-			err := o.result(ctx, m, o.deliver(ctx, m))
-			again, away[m.To()] = err != nil, IsAway(err)
+
+	for _, key := range slices.Sorted(maps.Keys(queued)) { // key order puts messages about endpoints before those about their networks
+		if m := queued[key]; matches(m) && !away[m.To()] {
+			err := o.deliverQueued(ctx, key)
+			errs, away[m.To()] = append(errs, err), IsAway(err)
 		}
-		o.mu.Lock()
-		if _, newer := o.open[m.Key()]; again && !newer && o.trying[m.Key()] {
-			o.open[m.Key()] = m
-		}
-		delete(o.trying, m.Key())
-		o.mu.Unlock()
-		left = left || again
 	}
-	return left
+
+	return errors.Join(errs...)
+}
+
+// deliverQueued attempts to deliver the message with a key, if one is queued. A message has one attempt at a time.
+// Callers that wait for an attempt share the next one, so that they do not each wait out an unreachable recipient in turn.
+func (o *Outbox) deliverQueued(ctx context.Context, key string) error {
+	for hasWaited := false; ; hasWaited = true {
+		a, isOwn := o.beginAttempt(key)
+
+		switch {
+		case a == nil:
+			return nil
+		case isOwn:
+			o.runAttempt(ctx, a)
+			return a.err
+		}
+
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-a.done:
+		}
+
+		if hasWaited {
+			return a.err
+		}
+	}
+}
+
+// beginAttempt returns the running attempt for a key, or else a new one that the caller must run. It returns nil if no
+// such message is queued.
+func (o *Outbox) beginAttempt(key string) (a *attempt, isOwn bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	if o.attempts[key] != nil || o.open[key] == nil {
+		return o.attempts[key], false
+	}
+
+	o.attempts[key] = &attempt{message: o.open[key], done: make(chan struct{})}
+	delete(o.open, key)
+
+	return o.attempts[key], true
+}
+
+// runAttempt delivers an attempt's message, and queues it again if it must be retried.
+func (o *Outbox) runAttempt(ctx context.Context, a *attempt) {
+	defer close(a.done)
+
+	if a.err = o.deliver(ctx, a.message); a.err == nil || ctx.Err() == nil { // a caller that gives up is no refusal
+		a.err = o.result(ctx, a.message, a.err)
+	}
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	key := a.message.Key()
+	if _, newer := o.open[key]; a.err != nil && !newer && !a.isDropped {
+		o.open[key] = a.message
+	}
+	delete(o.attempts, key)
 }
 
 // result handles err, the outcome of delivering m. If the delivery must be retried, result returns err. If err is

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -138,4 +139,58 @@ func TestCalls(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestFlushWaitsForARunningAttempt: a caller that needs a message delivered first must not pass it while another sends it.
+func TestFlushWaitsForARunningAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stored, answers := records{}, make(chan error)
+		o := outbox.New(stored, func(ctx context.Context, _ *cnm.Message) error {
+			select {
+			case err := <-answers:
+				return err
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}, slog.New(slog.DiscardHandler))
+
+		m := message("a", "one")
+		stored[m.Key()] = true
+		o.Load([]*cnm.Message{m, message("b", "two")})
+
+		results := make(chan error, 4)
+		flush := func(ctx context.Context) {
+			go func() { results <- o.Flush(ctx, func(m *cnm.Message) bool { return m.Driver == "a" }) }()
+			synctest.Wait()
+		}
+		want := func(what string, count int, wanted error) {
+			t.Helper()
+			synctest.Wait()
+			if len(results) != count {
+				t.Fatalf("%s: %d calls have returned, want %d", what, len(results), count)
+			}
+			for range count {
+				if err := <-results; !errors.Is(err, wanted) || stored[m.Key()] != (wanted != nil) {
+					t.Errorf("%s: got %v, want %v; the message is stored: %t", what, err, wanted, stored[m.Key()])
+				}
+			}
+		}
+
+		ctx, cancel := context.WithCancel(t.Context())
+		flush(ctx)
+		flush(t.Context())
+		flush(t.Context())
+		want("during the first attempt", 0, nil)
+
+		cancel()
+		want("the first caller gives up", 1, context.Canceled)
+
+		answers <- away
+		want("the others share one attempt", 2, away)
+
+		flush(t.Context())
+		flush(t.Context())
+		answers <- nil
+		want("the recipient is back", 2, nil)
+	})
 }

@@ -283,7 +283,7 @@ func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, c *cnm.Change, n 
 		return nil
 	}
 
-	manager, plugin, err := f.Drivers.Manager(n.IPAM.Driver)
+	manager, plugin, err := f.prepareManager(ctx, n)
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, c *cnm.Change, n *
 		return nil
 	}
 	n.IPAM.Driver = cmp.Or(n.IPAM.Driver, Default)
-	manager, plugin, err := f.Drivers.Manager(n.IPAM.Driver)
+	manager, plugin, err := f.prepareManager(ctx, n)
 	if err != nil {
 		return err
 	}

@@ -79,12 +79,26 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, c *cnm.Change, d *
 	if p.Is == nil {
 		return f.deleteNetwork(ctx, u, c, d, p.Was)
 	}
+	if err := f.sendDeletions(ctx, p.Is.Driver); err != nil {
+		return err
+	}
 	sent := *p.Is
 	return f.Outbox.Make(ctx, u, c, outbox.Call{
 		Do:   func(ctx context.Context) error { return d.CreateNetwork(ctx, p.Is) },
 		Undo: func(ctx context.Context) error { return d.DeleteNetwork(ctx, &sent) },
 		Open: plugin.MayHaveHappened, Back: &cnm.Message{Driver: sent.Driver, Network: &sent, Ended: true},
 	})
+}
+
+// sendDeletions delivers the deletions that a plugin has missed, before it is asked to create something. Until then, the
+// plugin still holds the addresses and links of the deleted networks and endpoints.
+func (f *Feature) sendDeletions(ctx context.Context, driver string) error {
+	err := f.Outbox.Flush(ctx, func(m *cnm.Message) bool {
+		// For an endpoint that exists, Deliver takes a lock that the caller may hold.
+		return m.Driver == driver && m.Ended && (m.Endpoint == nil || f.Core.View().Endpoint(m.Endpoint.ID) == nil)
+	})
+
+	return plugin.IfUnreachable(err)
 }
 
 // deleteNetwork asks the plugin to delete a network; the plugin may refuse. If a stored outbox message shows that an
@@ -126,6 +140,11 @@ func refused(err error) bool {
 // endpoint calls the plugin's CreateEndpoint method if the endpoint is new, and its Join method if the endpoint joins a
 // sandbox.
 func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, d *remote.Driver, n *cnm.Network, p cnm.Pair[cnm.Endpoint]) error {
+	if p.Was == nil || cnm.Joins(p) {
+		if err := f.sendDeletions(ctx, n.Driver); err != nil {
+			return err
+		}
+	}
 	sent := *p.Is
 	call := func(back *cnm.Message, do func(context.Context) error) error {
 		return f.Outbox.Make(ctx, u, c, outbox.Call{
