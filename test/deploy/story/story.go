@@ -261,10 +261,13 @@ func (s *story) deploy(last project) {
 		s.write()
 		output, ok = s.up(Fault{}, flags)
 	}
-	if !ok && s.giveUpConflictingEdits(output) {
-		flags = append(flags, overwriteFlag)
-		output, ok = s.up(Fault{}, flags)
+	overwriteConflicts := func() {
+		if !ok && s.giveUpConflictingEdits(output) {
+			flags = append(flags, overwriteFlag)
+			output, ok = s.up(Fault{}, flags)
+		}
 	}
+	overwriteConflicts()
 	if !ok && s.seed%3 != 0 {
 		output, ok = s.tryMoves(output, flags)
 	}
@@ -276,6 +279,7 @@ func (s *story) deploy(last project) {
 	}
 	if !ok && len(s.mayLeave) > 0 {
 		output, ok = s.up(Fault{}, flags)
+		overwriteConflicts() // the refusal about data may have come before the files were compared
 	}
 	if !ok {
 		s.fatalf("up does not finish the job")

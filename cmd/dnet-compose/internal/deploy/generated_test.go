@@ -19,7 +19,8 @@ func TestGeneratedDeployments(t *testing.T) {
 	// While a host is down, the first of these removes a service, and the second renames and moves one that has data.
 	// The third interrupts the update of a service with two containers on a host. The fourth restarts a dependency.
 	// In the fifth, a host has edited a file that the checkout then changes. The sixth kills a step with a dependency.
-	list := []uint64{492707, 492772, 906160, 981076, 672384, 672093}
+	// In the seventh, a refusal about a file follows one about data.
+	list := []uint64{492707, 492772, 906160, 981076, 672384, 672093, 189046}
 	for i := range countSeeds(14, 400) {
 		list = append(list, first+i)
 	}
