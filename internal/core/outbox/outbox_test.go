@@ -7,12 +7,12 @@ import (
 	"maps"
 	"slices"
 	"testing"
-	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core/outbox"
+	"github.com/docker/libnetwork/internal/util/faketime"
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
@@ -143,7 +143,7 @@ func TestCalls(t *testing.T) {
 
 // TestFlushWaitsForARunningAttempt: a caller that needs a message delivered first must not pass it while another sends it.
 func TestFlushWaitsForARunningAttempt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	faketime.Test(t, func(t *testing.T) {
 		stored, answers := records{}, make(chan error)
 		o := outbox.New(stored, func(ctx context.Context, _ *cnm.Message) error {
 			select {
@@ -161,11 +161,11 @@ func TestFlushWaitsForARunningAttempt(t *testing.T) {
 		results := make(chan error, 4)
 		flush := func(ctx context.Context) {
 			go func() { results <- o.Flush(ctx, func(m *cnm.Message) bool { return m.Driver == "a" }) }()
-			synctest.Wait()
+			faketime.Wait()
 		}
 		want := func(what string, count int, wanted error) {
 			t.Helper()
-			synctest.Wait()
+			faketime.Wait()
 			if len(results) != count {
 				t.Fatalf("%s: %d calls have returned, want %d", what, len(results), count)
 			}
