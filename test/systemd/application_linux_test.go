@@ -60,8 +60,8 @@ func TestApplication(t *testing.T) {
 		r.followPage(t, statefulPage, "If the database's host is lost")
 		r.followPage(t, hostsPage, "Remove a host that is lost")
 
-		check(t, postNote(first, "later"))
-		check(t, postUpload(first, "later"))
+		check(t, postNote(first, "later", requestLimit))
+		check(t, postUpload(first, "later", requestLimit))
 		second.requireOutput(t, queryNotes+`"SELECT text FROM notes WHERE text NOT LIKE 'note-%' ORDER BY id"`, "hello\nlater")
 	})
 	stage(t, "remove everything", func(t *testing.T) {
@@ -99,7 +99,7 @@ func TestApplicationRestored(t *testing.T) {
 			tar -xOf ~/notes.tar notes.dump | dnet compose exec -T db pg_restore -U notes -d notes
 			dnet compose up --without deploy@host1`)
 
-		check(t, postNote(second, "later"))
+		check(t, postNote(second, "later", requestLimit))
 		requireNotes(t, r.hosts[1:]...)
 	})
 	stage(t, "roll back and release", func(t *testing.T) {

@@ -2,12 +2,12 @@ package systemd
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,6 +20,9 @@ import (
 // busyPause is much shorter than the restart of a container, so that an outage cannot fall between two requests.
 const busyPause = 100 * time.Millisecond
 
+// holdLimit is how long a client waits while a service's only container is replaced. It is nginx's connect timeout.
+const holdLimit = time.Minute
+
 // TestApplicationOnOneServer follows the guides on a laptop without root, for a server that has only Docker, sshd and a
 // sudo login. Clients add notes and uploads from the first deployment on. No request may fail, except for those to a
 // crashing server without start-first. Nothing that the application has acknowledged may be lost.
@@ -29,21 +32,23 @@ func TestApplicationOnOneServer(t *testing.T) {
 
 	stage(t, "deploy", func(t *testing.T) { r.followPage(t, applicationPage) })
 	started := server.Run(t, databaseStartTime)
-	r.notes = startWriter(t, busyPause, func(note string) error { return postNote(server, note) })
-	r.uploads = startWriter(t, busyPause, func(name string) error { return postUpload(server, name) })
+	r.notes = startWriter(t, busyPause, func(note string) error { return postNote(server, note, r.chooseLimit()) })
+	r.uploads = startWriter(t, busyPause, func(name string) error { return postUpload(server, name, r.chooseLimit()) })
 
 	stage(t, "update", func(t *testing.T) {
+		r.expectHolds(t)
 		r.followUnderLoad(t, updatePage, "Update", "Roll back", "Edit the configuration")
 		server.requireOutput(t, "docker inspect --format '{{index .Config.Cmd 0}}' "+findContainers("web"), "gunicorn")
 		server.requireOutput(t, queryNotes+"'SELECT max(name) FROM migrations'", "002_author.sql")
 	})
 	stage(t, "bad release", func(t *testing.T) {
+		r.expectHolds(t)
 		r.releaseBadVersion(t, func() {
 			// gunicorn listens before it loads the application, and takes the waiting requests with it.
 			r.notes.awaitSuccess(t)
 			for _, err := range r.notes.takeFailures() {
-				if !strings.HasSuffix(err.Error(), "502 Bad Gateway") && !errors.Is(err, context.DeadlineExceeded) {
-					t.Errorf("got %v, want only the proxy's 502 or a timeout", err)
+				if !strings.HasSuffix(err.Error(), "502 Bad Gateway") {
+					t.Errorf("got %v, want only the proxy's 502", err)
 				}
 			}
 		})
@@ -63,6 +68,7 @@ func TestApplicationOnOneServer(t *testing.T) {
 	})
 	stage(t, "staging", r.addStaging)
 	stage(t, "CI", func(t *testing.T) {
+		r.expectHolds(t)
 		r.followPage(t, ciPage)
 		r.runWorkflow(t)
 		r.requireNoFailure(t)
@@ -94,6 +100,22 @@ func TestApplicationOnOneServer(t *testing.T) {
 type oneServerReader struct {
 	reader
 	notes, uploads *noteWriter
+	expectsHolds   atomic.Bool
+}
+
+// expectHolds lets requests wait for a new container until the stage ends. In the other stages, a pause is a failure.
+func (r *oneServerReader) expectHolds(t *testing.T) {
+	r.expectsHolds.Store(true)
+	t.Cleanup(func() { r.expectsHolds.Store(false) })
+}
+
+// chooseLimit returns the timeout of a request that begins now.
+func (r *oneServerReader) chooseLimit() time.Duration {
+	if r.expectsHolds.Load() {
+		return holdLimit
+	}
+
+	return requestLimit
 }
 
 // newOneServerReader starts a server, the reader's laptop, and a colleague's laptop that has only the client.

@@ -30,7 +30,7 @@ type noteWriter struct {
 
 // startNoteWriter writes through a host, until the test ends.
 func startNoteWriter(t *testing.T, h *host) *noteWriter {
-	return startWriter(t, writePause, func(note string) error { return postNote(h, note) })
+	return startWriter(t, writePause, func(note string) error { return postNote(h, note, requestLimit) })
 }
 
 // startWriter sends each note with post, until the test ends.
@@ -63,21 +63,21 @@ func (w *noteWriter) writeNotes(ctx context.Context, pause time.Duration, post f
 	}
 }
 
-func postNote(h *host, note string) error {
-	return submitForm(h, "/", "application/x-www-form-urlencoded", url.Values{"text": {note}}.Encode())
+func postNote(h *host, note string, limit time.Duration) error {
+	return submitForm(h, "/", "application/x-www-form-urlencoded", url.Values{"text": {note}}.Encode(), limit)
 }
 
 // postUpload uploads a file whose name and content are both the given text.
-func postUpload(h *host, text string) error {
+func postUpload(h *host, text string, limit time.Duration) error {
 	const form = "--part\r\nContent-Disposition: form-data; name=\"file\"; filename=%q\r\n\r\n%[1]s\r\n--part--\r\n"
 
-	return submitForm(h, "/uploads", "multipart/form-data; boundary=part", fmt.Sprintf(form, text))
+	return submitForm(h, "/uploads", "multipart/form-data; boundary=part", fmt.Sprintf(form, text), limit)
 }
 
 // submitForm returns nil if the application acknowledges the form, which it does with a redirect.
-func submitForm(h *host, path, contentType, body string) error {
+func submitForm(h *host, path, contentType, body string, limit time.Duration) error {
 	browser := http.Client{
-		Timeout:       requestLimit,
+		Timeout:       limit,
 		Transport:     &http.Transport{DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
