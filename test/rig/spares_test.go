@@ -10,6 +10,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/ipams/shared"
 	"github.com/docker/libnetwork/test/rig"
 )
 
@@ -66,6 +67,32 @@ func TestSpareIsYieldedForGood(t *testing.T) {
 			if local.Endpoint.IPv4.Addr() == address {
 				t.Errorf("two containers have %s", address)
 			}
+		}
+	})
+}
+
+// The store can show a spare that its owner does not know, as while the reply to its claim is on the way. The owner then
+// answers each request to yield it, and frees nothing.
+func TestUnknownSpareIsNotAskedForInABusyLoop(t *testing.T) {
+	rig.Run(t, 2, func(c *rig.Cluster) {
+		shop, asker, owner := c.CreateNetwork("shop", false), c.Hosts()[0], c.Hosts()[1]
+		spare := spareOf(c, owner, shop)
+		unknown := shop.Subnets4[0].Pool.Prefix.Addr().Next().Next().Next()
+
+		for _, entry := range c.Store.List(shared.Keys) {
+			if pool, isSpare := strings.CutSuffix(entry.Key, "/"+spare.String()); isSpare {
+				must(c, c.Store.Client(new(rig.Uplink)).Update(c.T.Context(), func(tx cnm.Tx) error {
+					return tx.Put(pool+"/"+unknown.String(), entry.Value)
+				}))
+			}
+		}
+
+		before := c.Store.Commits()
+		if _, err := asker.Attach(c.T.Context(), shop, withAddress("fixed", unknown)); !errors.Is(err, cnm.Exists) {
+			t.Errorf("asking for the address: %v", err)
+		}
+		if commits := c.Store.Commits() - before; commits > 200 {
+			t.Errorf("the request has caused %d commits", commits)
 		}
 	})
 }
