@@ -24,9 +24,14 @@ func TestGeneratedImages(t *testing.T) {
 
 	first := kerneltest.Seed(t) % 1e6
 	tally := story.Tally{}
+
+	seeds := []uint64{257752} // the database gets a copy of a pulled image, which has lost its digest
 	for i := range countSeeds(4, 300) {
-		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
-			withSite(t, func(s *fakeSite) { story.RunImages(s.t, s, first+i, edits, tally) })
+		seeds = append(seeds, first+i)
+	}
+	for _, seed := range seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			withSite(t, func(s *fakeSite) { story.RunImages(s.t, s, seed, edits, tally) })
 		})
 	}
 	t.Log(tally)
