@@ -147,7 +147,7 @@ func TestGeneratedCheckouts(t *testing.T) {
 
 	for _, seed := range []uint64{1} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			s := &checkoutSite{site: &site{project: project{newFleetWithLogins(t, 3), t, story.Name}}}
+			s := &checkoutSite{site: &site{project: project{newFleetWithLogins(t, 3), t, story.Name}, recorded: map[string]history{}}}
 			for _, h := range s.fleet {
 				h.Run(t, allowSudoScript)
 			}

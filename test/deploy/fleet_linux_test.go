@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/binaries"
@@ -157,24 +158,20 @@ func (p project) runs(want string) {
 // serves checks the versions of the containers that answer at a port. It fails the test if any request fails.
 func (p project) serves(address string, port int, want string) {
 	p.t.Helper()
-	p.servesTogether([]string{address}, port, want)
-}
+	// For some seconds after a load on all hosts, a host keeps its connections for its own replicas.
+	const localFor = 15 * time.Second
 
-// servesTogether is like serves, but sends the requests to several addresses in turn.
-func (p project) servesTogether(addresses []string, port int, want string) {
-	p.t.Helper()
 	var pages []string
-	for i := range 60 {
-		page, err := testhost.Get(addresses[i%len(addresses)], port)
+	for count, began := 0, time.Now(); count < 60 || (len(pages) < len(strings.Fields(want)) && time.Since(began) < localFor); count++ {
+		page, err := testhost.Get(address, port)
 		check(p.t, err)
-		pages = append(pages, page)
+		pages = slices.Compact(slices.Sorted(slices.Values(append(pages, page))))
 	}
-	pages = slices.Compact(slices.Sorted(slices.Values(pages)))
 	for i := range pages {
 		pages[i], _, _ = strings.Cut(pages[i], "/")
 	}
 	if got := strings.Join(pages, " "); got != want {
-		p.t.Errorf("port %d of %s serves %q, want %q", port, addresses, got, want)
+		p.t.Errorf("port %d of %s serves %q, want %q", port, address, got, want)
 	}
 }
 

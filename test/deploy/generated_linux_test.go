@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -19,11 +20,13 @@ type site struct {
 	project
 	// observed has the time of each host's last observation.
 	observed map[string]time.Time
+	// recorded has each host's events during the commands since then. Docker may have forgotten the early ones by now.
+	recorded map[string]history
 }
 
 // newSite returns three new hosts that can lose any one of them.
 func newSite(t *testing.T) *site {
-	s := &site{project{newFleet(t, 3), t, story.Name}, map[string]time.Time{}}
+	s := &site{project{newFleet(t, 3), t, story.Name}, map[string]time.Time{}, map[string]history{}}
 	for _, h := range s.fleet {
 		s.observed[h.Name] = time.Now()
 	}
@@ -84,6 +87,8 @@ func (s *site) runWithFault(checkout project, verb string, fault story.Fault, fl
 		story.Kill:      "timeout --signal KILL " + delay + " " + up,
 		story.Fail:      up + " & timeout " + delay + " tail --pid $! -f /dev/null || pkill --parent $! --exact ssh || true; wait $!",
 	}[fault.Kind]
+	defer s.recordEvents()()
+
 	out, err := checkout.try(script)
 	if fault.Kind != "" { // Docker finishes the requests that it has got
 		for _, h := range s.fleet {
@@ -93,6 +98,37 @@ func (s *site) runWithFault(checkout project, verb string, fault story.Fault, fl
 		}
 	}
 	return out, err == nil
+}
+
+// recordEvents adds the events of the running hosts to s.recorded, until the returned function is called.
+func (s *site) recordEvents() (finish func()) {
+	recorders := map[string]func() history{}
+	for _, h := range s.fleet {
+		if h.Machine != nil {
+			recorders[h.Name] = side{project: project{fleet{h}, s.t, story.Name}}.record()
+		}
+	}
+
+	return func() {
+		for name, finishHost := range recorders {
+			s.recorded[name] = append(s.recorded[name], finishHost()...)
+		}
+	}
+}
+
+// addRecorded completes a host's events with the recorded starts and stops, and forgets those.
+func (s *site) addRecorded(name string, events []story.Event) []story.Event {
+	for _, e := range s.recorded[name] {
+		found := story.Event{ID: e.Actor.ID, Service: e.Actor.Attributes[serviceLabel], Time: time.Unix(0, e.TimeNano), Start: e.Action == "start"}
+		if (found.Start || e.Action == "die") && !slices.Contains(events, found) {
+			events = append(events, found)
+		}
+	}
+	delete(s.recorded, name)
+
+	slices.SortStableFunc(events, func(a, b story.Event) int { return a.Time.Compare(b.Time) })
+
+	return events
 }
 
 // observeScript prints a line for each container and event. It reads containers' files through /proc, which is cheaper than
@@ -124,7 +160,7 @@ func (s *site) Observe(name string) story.Host {
 		check(s.t, err)
 		out.Events = append(out.Events, story.Event{ID: f[1], Service: f[2], Time: time.Unix(0, nanoseconds), Start: f[4] == "start"})
 	}
-	s.observed[name] = now
+	s.observed[name], out.Events = now, s.addRecorded(name, out.Events)
 	volumes, _ := filepath.Glob(filepath.Join(h.Dir, "docker/volumes/*/_data")) // the pattern is valid
 	for _, volume := range volumes {
 		id, _ := os.ReadFile(filepath.Join(volume, "id")) // no container may have started yet

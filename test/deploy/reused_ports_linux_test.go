@@ -31,9 +31,7 @@ func TestUpdateWithReusedPorts(t *testing.T) {
 	checkDeletions := p.watchDeletions()
 	script := fmt.Sprintf("for version in $(seq %d); do VERSION=v$version dnet compose up --yes web; done", updates)
 	p.underLoad(8080, slices.Repeat(p.fleet, clientsPerHost), script)
-
-	// Clients have just used both hosts, so each host keeps its connections.
-	p.servesTogether([]string{p.fleet[0].Address(), p.fleet[1].Address()}, 8080, fmt.Sprintf("v%d v%[1]d", updates))
+	p.serves(p.fleet[0].Address(), 8080, fmt.Sprintf("v%d v%[1]d", updates))
 	checkDeletions()
 }
 
