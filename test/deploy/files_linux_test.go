@@ -135,9 +135,7 @@ func (s *checkoutSite) Up(fault story.Fault, flags ...string) (string, bool) {
 	usual, _, _ := strings.Cut(string(settings), "User ")
 	check(s.t, from.Write("etc/ssh/ssh_config", usual+"User "+[]string{"root", "deploy"}[s.login]+"\n"))
 
-	moved := *s.site
-	moved.fleet = append(fleet{from}, s.fleet...)
-	return moved.Up(fault, flags...)
+	return s.runWithFault(project{fleet{from}, s.t, s.name}, "up", fault, flags)
 }
 
 // TestGeneratedCheckouts runs stories about mounted files on real hosts.

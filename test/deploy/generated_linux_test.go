@@ -104,7 +104,7 @@ func (s *site) runWithFault(checkout project, verb string, fault story.Fault, fl
 func (s *site) recordEvents() (finish func()) {
 	recorders := map[string]func() history{}
 	for _, h := range s.fleet {
-		if h.Machine != nil && recorders[h.Name] == nil { // a checkoutSite lists its own host twice
+		if h.Machine != nil {
 			recorders[h.Name] = side{project: project{fleet{h}, s.t, story.Name}}.record()
 		}
 	}
