@@ -89,9 +89,6 @@ linters:
       - path: ^dockertypes/dockertypes\.go
         linters: [revive]
         text: comment on exported type
-      # These are deprecated for other modules, which see them through package engine.
-      - linters: [staticcheck]
-        text: "SA1019: .*For use within this module only"
       # A suite is a list of tests.
       - path: ^internal/(kernel/kerneltest|datastore/storetest)/
         linters: [cyclop]

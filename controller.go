@@ -9,18 +9,18 @@ import (
 	"weak"
 
 	"github.com/docker/libnetwork/config"
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/dns/resolver"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/netlabel"
 	"github.com/docker/libnetwork/types"
 )
 
-type inside = engine.Inside
+type inside = engine.Engine
 
 // controller implements NetworkController, the legacy API, on top of an engine.
 type controller struct {
-	inside
+	*inside
 
 	mu sync.RWMutex // guards config
 	// config is the configuration passed to New, as updated by ReloadConfiguration.
@@ -32,6 +32,9 @@ type controller struct {
 
 	diagnostic diagnostic
 }
+
+// Engine returns the engine below the controller, for the REST API's handler and for tests.
+func (c *controller) Engine() *engine.Engine { return c.inside }
 
 // New returns a controller. If the data directory was used before, it restores the earlier controller's networks and
 // sandboxes, repairs kernel state that differs, and removes stale objects.
@@ -150,7 +153,7 @@ func (c *controller) NewSandboxContext(ctx context.Context, containerID string, 
 		return nil, operationError("create "+quote("sandbox of container", containerID), err)
 	}
 	if spec.recordWithJoin && spec.record.Namespace.Kind == cnm.Given {
-		draft, err := c.Inside().DraftSandbox(ctx, spec.record)
+		draft, err := c.DraftSandbox(ctx, spec.record)
 		if err != nil {
 			return nil, operationError("create "+quote("sandbox of container", containerID), err)
 		}

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/label"
 	"github.com/docker/libnetwork/netlabel"
@@ -54,7 +54,7 @@ func (ep *endpoint) DriverInfo() (map[string]interface{}, error) {
 	}
 	exposed := rec.ExposedPorts
 	if sb := c.View().Sandbox(rec.SandboxID); sb != nil {
-		if first := c.Inside().Publishing(sb.ID); first != nil && first.ID == rec.ID {
+		if first := c.Publishing(sb.ID); first != nil && first.ID == rec.ID {
 			for _, port := range sb.ExposedPorts {
 				if !slices.Contains(exposed, port) {
 					exposed = append(slices.Clip(exposed), port)
@@ -71,7 +71,7 @@ func (ep *endpoint) DriverInfo() (map[string]interface{}, error) {
 	case rec.PortBindings != nil:
 		info[netlabel.PortMap] = bindingsTo(rec.PortBindings)
 	}
-	more, err := c.Inside().EndpointInfo(context.Background(), rec)
+	more, err := c.EndpointInfo(context.Background(), rec)
 	for key, value := range more {
 		if _, ours := info[key]; !ours {
 			info[key] = value

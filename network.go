@@ -223,7 +223,7 @@ func (n *network) CreateEndpointContext(ctx context.Context, name string, option
 		return nil, operationError(op, err)
 	}
 	if spec.recordWithJoin {
-		draft, err := n.c.Inside().DraftEndpoint(spec.record)
+		draft, err := n.c.DraftEndpoint(spec.record)
 		if err != nil {
 			return nil, operationError(op, err)
 		}

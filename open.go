@@ -12,11 +12,11 @@ import (
 	"github.com/docker/libnetwork/cluster"
 	"github.com/docker/libnetwork/config"
 	"github.com/docker/libnetwork/datastore"
-	"github.com/docker/libnetwork/engine"
 	hosts "github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/configfile"
 	"github.com/docker/libnetwork/internal/datastore/discovery"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/nokernel"
 	"github.com/docker/libnetwork/internal/legacy/substitute"
 	"github.com/docker/libnetwork/internal/legacy/testns"
@@ -54,7 +54,7 @@ func open(ctx context.Context, cfg *config.Config) (*controller, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &controller{inside: e.Inside(), config: *cfg}
+	c := &controller{inside: e, config: *cfg}
 	if !cfg.Daemon.Transient { // a process that exits after one operation only loads the stored records
 		c.takeOver(ctx) // migrates the networks of the legacy libnetwork
 	}

@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 
 	"github.com/docker/libnetwork/config"
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/dns/resolver"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/legacy/setkey"
 	"github.com/docker/libnetwork/types"
 )
@@ -35,14 +35,14 @@ func (sb *sandbox) ID() string { return sb.last.Load().ID }
 
 func (sb *sandbox) ContainerID() string { return sb.last.Load().ContainerID }
 
-func (sb *sandbox) Key() string { return sb.c.Inside().Key(sb.last.Load()) }
+func (sb *sandbox) Key() string { return sb.c.Key(sb.last.Load()) }
 
 func (sb *sandbox) Labels() map[string]interface{} { return maps.Clone(sb.record().Labels) }
 
 func (sb *sandbox) Endpoints() []Endpoint {
 	var out []Endpoint
 	v := sb.c.View()
-	for _, rec := range sb.c.Inside().Members(sb.ID()) {
+	for _, rec := range sb.c.Members(sb.ID()) {
 		if n := v.Network(rec.NetworkID); n != nil {
 			out = append(out, sb.c.network(n).endpoint(rec))
 		}
@@ -51,7 +51,7 @@ func (sb *sandbox) Endpoints() []Endpoint {
 }
 
 func (sb *sandbox) Statistics() (map[string]*types.InterfaceStatistics, error) {
-	counters, err := sb.c.Inside().InterfaceStatistics(context.Background(), sb.ID())
+	counters, err := sb.c.InterfaceStatistics(context.Background(), sb.ID())
 	if err != nil {
 		return nil, published(err)
 	}
@@ -66,11 +66,11 @@ func (sb *sandbox) Statistics() (map[string]*types.InterfaceStatistics, error) {
 }
 
 func (sb *sandbox) ResolverStatistics() resolver.Statistics {
-	return sb.c.Inside().ResolverStatistics(sb.ID())
+	return sb.c.ResolverStatistics(sb.ID())
 }
 
 func (sb *sandbox) ResolveService(name string) ([]*net.SRV, []net.IP) {
-	view := sb.c.Inside().Sees(sb.ID())
+	view := sb.c.Sees(sb.ID())
 	var services []*net.SRV
 	var addresses []net.IP
 	for _, target := range view.LookupService(name) {
@@ -88,7 +88,7 @@ func (sb *sandbox) EnableService() error { return sb.eachMember(sb.c.EnableMembe
 func (sb *sandbox) DisableService() error { return sb.eachMember(sb.c.DisableMember) }
 
 func (sb *sandbox) eachMember(do func(context.Context, *cnm.Endpoint) error) error {
-	for _, ep := range sb.c.Inside().Members(sb.ID()) {
+	for _, ep := range sb.c.Members(sb.ID()) {
 		if err := do(context.Background(), ep); err != nil {
 			return err
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork"
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/httpserver"
 )
 
@@ -18,11 +18,11 @@ import (
 //
 // The controller must come from libnetwork.New; with any other implementation, all requests fail.
 func NewHTTPHandler(c libnetwork.NetworkController) func(w http.ResponseWriter, req *http.Request) {
-	ours, ok := c.(interface{ Inside() engine.Inside })
+	ours, ok := c.(interface{ Engine() *engine.Engine })
 	if !ok {
 		return func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, "this program's controller is not one of libnetwork.New, which alone can be served", http.StatusNotImplemented)
 		}
 	}
-	return httpserver.New(httpserver.Options{Engine: ours.Inside().Engine, DefaultNetwork: c.Config().Daemon.DefaultNetwork, Started: time.Now(), Log: slog.Default()}).ServeHTTP
+	return httpserver.New(httpserver.Options{Engine: ours.Engine(), DefaultNetwork: c.Config().Daemon.DefaultNetwork, Started: time.Now(), Log: slog.Default()}).ServeHTTP
 }

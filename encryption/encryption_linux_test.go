@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/storeserver"
 )
@@ -67,12 +67,12 @@ func TestExample(t *testing.T) {
 	check(t, err)
 	unchosen, err := e.EnsureNetwork(ctx, "unchosen", overlay)
 	check(t, err)
-	if !e.Inside().Plan(unchosen).Encrypted {
+	if !e.Plan(unchosen).Encrypted {
 		t.Error("a network without a choice is plaintext")
 	}
 
 	// An earlier release, or the legacy API, has created this one.
-	_, err = e.Inside().CreateNetwork(ctx, engine.Network{Name: "unaware", Driver: "overlay", EnableIPv4: true})
+	_, err = e.CreateNetwork(ctx, engine.Network{Name: "unaware", Driver: "overlay", EnableIPv4: true})
 	check(t, err)
 	_, err = e.EnsureNetwork(ctx, "unaware", overlay)
 	check(t, err)

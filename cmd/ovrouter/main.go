@@ -21,7 +21,7 @@ import (
 	"time"
 
 	_ "github.com/docker/libnetwork/encryption"
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 	_ "github.com/docker/libnetwork/stores/consul"
 	_ "github.com/docker/libnetwork/stores/etcd"
 	_ "github.com/docker/libnetwork/stores/zookeeper"

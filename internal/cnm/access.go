@@ -35,16 +35,12 @@ const (
 
 // IsHostAccess reports whether ep gives the host's own processes access to its network. Such an endpoint does not block
 // the network's deletion.
-//
-// Deprecated: For use within this module only.
 func (v *View) IsHostAccess(ep *Endpoint) bool {
 	sb := v.Sandbox(ep.SandboxID)
 	return sb != nil && sb.Access.Kind == AccessHost
 }
 
 // InUse reports whether the network has any endpoint on this host other than the host-access endpoint.
-//
-// Deprecated: For use within this module only.
 func (v *View) InUse(networkID string) bool {
 	for _, ep := range v.EndpointsOf(networkID) {
 		if !v.IsHostAccess(ep) {

@@ -8,8 +8,6 @@ import (
 )
 
 // IsBackend reports whether one of this host's endpoints is a backend of a service, ready or not.
-//
-// Deprecated: For use within this module only.
 func (v *View) IsBackend(ep *Endpoint) bool {
 	return ep.Service != "" || slices.ContainsFunc(ep.MyAliases, func(name string) bool {
 		_, exists := ServiceCheck(v, ep.NetworkID, name)

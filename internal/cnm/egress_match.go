@@ -129,8 +129,6 @@ func (p EgressPolicy) SelectsIn(d *Destination, n *Network) bool {
 
 // EgressPoliciesInto returns the egress policies that may allow traffic to containers in n: the policies of n, and
 // those of other networks that name n in a destination.
-//
-// Deprecated: For use within this module only.
 func (v *View) EgressPoliciesInto(n *Network) (out []EgressPolicy) {
 	all := make(map[string]*Network)
 	v.records.mu.RLock()

@@ -89,8 +89,6 @@ func (s *Self) SameLinks(o *Self) bool {
 }
 
 // Self returns this host's record, which is never nil.
-//
-// Deprecated: For use within this module only.
 func (v *View) Self() *Self {
 	for _, c := range slices.Backward(v.changes) {
 		if c.Self.Is != nil {
@@ -106,13 +104,9 @@ func (v *View) Self() *Self {
 }
 
 // PinSelf returns a view that keeps returning the current Self record, even if a later commit replaces it.
-//
-// Deprecated: For use within this module only.
 func (v *View) PinSelf() *View { return &View{v.records, v.changes, v.Self()} }
 
 // Tunneled returns the overlay networks, sorted by name.
-//
-// Deprecated: For use within this module only.
 func (v *View) Tunneled() []*Network {
 	return slices.DeleteFunc(v.Networks(), func(n *Network) bool { return n.TunnelID == 0 })
 }

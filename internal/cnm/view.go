@@ -137,8 +137,6 @@ type View struct {
 }
 
 // With returns a view with the uncommitted change c applied on top.
-//
-// Deprecated: For use within this module only.
 func (v *View) With(c *Change) *View {
 	return &View{v.records, append(slices.Clone(v.changes), c), v.self}
 }

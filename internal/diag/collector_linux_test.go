@@ -9,11 +9,11 @@ import (
 	"github.com/miekg/dns"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/diag/bundle"
 	"github.com/docker/libnetwork/internal/diag/diagtest"
 	"github.com/docker/libnetwork/internal/diag/metrics"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 )
@@ -172,7 +172,7 @@ func TestHandler(t *testing.T) {
 
 func TestState(t *testing.T) {
 	p := diagtest.NewHost(t)
-	text := encoded(t, bundle.State(p.Engine.Engine))
+	text := encoded(t, bundle.State(p.Engine))
 	for _, want := range []string{`"records"`, p.Network.ID, p.Sandbox.ID, `"statistics"`, "join endpoint"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("without %q:\n%s", want, text)

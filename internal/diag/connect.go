@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -49,7 +49,7 @@ func (c *Connections) count(err error) {
 // ConnectToServices opens test TCP connections to the given ports of the address "to", and returns the results by port. It tests
 // only ports at which a service with ready backends is published, and sends no data. The source parameter is the client
 // address against which policies are checked; it is the zero Addr if unknown.
-func ConnectToServices(ctx context.Context, e engine.Inside, source, to netip.Addr, ports []uint16) []Connections {
+func ConnectToServices(ctx context.Context, e *engine.Engine, source, to netip.Addr, ports []uint16) []Connections {
 	ctx, cancel := context.WithTimeout(ctx, ConnectTime)
 	defer cancel()
 	out := make([]Connections, 0, len(ports))
@@ -91,7 +91,7 @@ func ReadyBackends(service engine.PublishedService) (total int) {
 
 // admits reports whether an external client is certain to be allowed to connect to a published service. The policies of
 // every backend must allow the client.
-func admits(e engine.Inside, service engine.PublishedService, client netip.Addr) bool {
+func admits(e *engine.Engine, service engine.PublishedService, client netip.Addr) bool {
 	packet := cnm.Packet{Protocol: uint8(netstate.TCP), Port: service.Port, Source: client}
 	for _, backend := range cnm.PublishedBackends(e.View(), service.Network.ID, service.Service) {
 		// Traffic through a container's gateway interface is subject to the policies of all its networks.
@@ -107,7 +107,7 @@ func admits(e engine.Inside, service engine.PublishedService, client netip.Addr)
 // labelsByNetwork returns the labels that an endpoint's container has in each of its networks. The caller needs every
 // network, because traffic that enters through the container's gateway interface is subject to the policies of all of
 // them.
-func labelsByNetwork(e engine.Inside, own *cnm.Network, endpointID string, addresses []netip.Addr) map[*cnm.Network]map[string]string {
+func labelsByNetwork(e *engine.Engine, own *cnm.Network, endpointID string, addresses []netip.Addr) map[*cnm.Network]map[string]string {
 	v, out := e.View(), make(map[*cnm.Network]map[string]string)
 	if ep := v.Endpoint(endpointID); ep != nil {
 		for _, member := range v.Members(ep.SandboxID) {
@@ -120,7 +120,7 @@ func labelsByNetwork(e engine.Inside, own *cnm.Network, endpointID string, addre
 	if len(addresses) == 0 {
 		return out
 	}
-	place := PlaceOf(e.Engine, own.ID, addresses[0])
+	place := PlaceOf(e, own.ID, addresses[0])
 	for _, n := range v.Networks() {
 		if place == nil || len(n.Policies) == 0 {
 			continue
@@ -137,12 +137,12 @@ func labelsByNetwork(e engine.Inside, own *cnm.Network, endpointID string, addre
 // connectBack has try open test connections to the host that requested them, acting as an outside client. That host is
 // untrusted and cannot choose the target: it is always its verified address. Nothing is tried if a test for the same host is
 // already running.
-func (m *meter) connectBack(ctx context.Context, asker string, try func(e engine.Inside, source, to netip.Addr) []Connections) (out Measurement) {
+func (m *meter) connectBack(ctx context.Context, asker string, try func(e *engine.Engine, source, to netip.Addr) []Connections) (out Measurement) {
 	if _, busy := m.connecting.LoadOrStore(asker, nil); busy {
 		return out
 	}
 	defer m.connecting.Delete(asker)
-	e := m.Engine.Inside()
+	e := m.Engine
 	to, err := e.Shared.VerifiedAddress(ctx, asker)
 	if err != nil || !to.IsGlobalUnicast() {
 		return out
@@ -159,7 +159,7 @@ func (m *meter) connectBack(ctx context.Context, asker string, try func(e engine
 
 // connectToServices answers HostQuestion.Connect. It tries only the published ports of services.
 func (m *meter) connectToServices(ctx context.Context, asker string, ports []uint16) Measurement {
-	return m.connectBack(ctx, asker, func(e engine.Inside, source, to netip.Addr) []Connections {
+	return m.connectBack(ctx, asker, func(e *engine.Engine, source, to netip.Addr) []Connections {
 		wanted := slices.DeleteFunc(e.ServicePorts(netstate.TCP), func(port uint16) bool { return !slices.Contains(ports, port) })
 		return ConnectToServices(ctx, e, source, to, wanted[:min(len(wanted), MaxConnections)])
 	})
@@ -168,7 +168,7 @@ func (m *meter) connectToServices(ctx context.Context, asker string, ports []uin
 // connectToPort answers HostQuestion.Port by connecting to that port at the asking host's address. It refuses workers, which could use it
 // to port-scan their NAT router. An administrator host gains nothing, since it could publish a service on that port anyway.
 func (m *meter) connectToPort(ctx context.Context, asker string, port uint16) Measurement {
-	return m.connectBack(ctx, asker, func(e engine.Inside, _, to netip.Addr) []Connections {
+	return m.connectBack(ctx, asker, func(e *engine.Engine, _, to netip.Addr) []Connections {
 		if e.Shared.Restricted(asker) {
 			return nil
 		}
@@ -190,7 +190,7 @@ type Attempt struct {
 }
 
 // AskClients asks up to "most" other hosts to open test connections to the question's ports of this host.
-func (h *ClusterState) AskClients(ctx context.Context, e engine.Inside, outside netip.Addr, q HostQuestion, most int) (out []Attempt) {
+func (h *ClusterState) AskClients(ctx context.Context, e *engine.Engine, outside netip.Addr, q HostQuestion, most int) (out []Attempt) {
 	ports := q.Connect
 	if q.Port != 0 {
 		ports = []uint16{q.Port}

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -36,7 +36,7 @@ type ConnectionUse struct {
 }
 
 // ConnectionUseOf reads the connection limit, and counts the tracked connections if a container may be near it.
-func ConnectionUseOf(ctx context.Context, e engine.Inside) (u ConnectionUse) {
+func ConnectionUseOf(ctx context.Context, e *engine.Engine) (u ConnectionUse) {
 	if u.ConnectionLimit, u.Err = e.ConnectionLimit(ctx); u.Err == nil && u.Limit > 0 {
 		u.bySource, u.Err = e.Tracked(ctx, u.Limit/2)
 	}

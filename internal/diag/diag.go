@@ -17,9 +17,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/runtimes/containerstate"
@@ -97,7 +97,7 @@ func (o Options) Survey(ctx context.Context, records engine.Records, ports []sur
 			keys = append(keys, setting.Key)
 		}
 	}
-	config := o.Engine.Inside().Config
+	config := o.Engine.Config
 	return survey.Take(ctx, survey.Options{
 		HostNamespace: config.HostNamespace, Bus: o.Bus,
 		Folders: []string{config.DataDir, config.ExecRoot}, Sysctls: keys, Ports: ports,
@@ -106,7 +106,7 @@ func (o Options) Survey(ctx context.Context, records engine.Records, ports []sur
 
 // SurveyPath reads only the host's state that affects a packet's path.
 func (o Options) SurveyPath(ctx context.Context) (*survey.Report, error) {
-	return survey.Take(ctx, survey.Options{HostNamespace: o.Engine.Inside().Config.HostNamespace, Sysctls: wantedSysctls(), PathOnly: true})
+	return survey.Take(ctx, survey.Options{HostNamespace: o.Engine.Config.HostNamespace, Sysctls: wantedSysctls(), PathOnly: true})
 }
 
 // Host sysctls that affect containers.

@@ -23,7 +23,7 @@ func (o Options) StaleServers(ctx context.Context, sb *cnm.Sandbox, resolvConf [
 	if !isKnown || len(hostServers) == 0 || slices.ContainsFunc(inherited, isCurrent) {
 		return Obstacle{}
 	}
-	if e := o.Engine.Inside(); e.Naming.FollowsHost(sb.ID) || (len(inherited) == 0 && HasOnlyInternalNetworks(e.View(), sb)) {
+	if e := o.Engine; e.Naming.FollowsHost(sb.ID) || (len(inherited) == 0 && HasOnlyInternalNetworks(e.View(), sb)) {
 		return Obstacle{}
 	}
 

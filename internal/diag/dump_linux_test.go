@@ -12,11 +12,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/diag/bundle"
 	"github.com/docker/libnetwork/internal/diag/diagtest"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 )
@@ -98,7 +98,7 @@ func TestDumpHasNoSecrets(t *testing.T) {
 	m.CreateNetwork(t, engine.Network{Name: "web", Labels: map[string]string{"api-token": secret, "url": url}})
 	labels := map[string]any{"password": secret, "nested": map[string]any{"authKey": secret}}
 	sb := fixture.Must[*engine.Sandbox](t)(m.Engine.CreateSandbox(t.Context(), engine.Sandbox{ContainerID: "web", Labels: labels}))
-	if err := m.Engine.Inside().EditContainer(t.Context(), sb, func(sb *engine.Sandbox, _ []*engine.Endpoint) {
+	if err := m.Engine.EditContainer(t.Context(), sb, func(sb *engine.Sandbox, _ []*engine.Endpoint) {
 		sb.Runtime.Labels, sb.Runtime.Listing = map[string]string{"basicauth.users": secret}, &cnm.Listing{Labels: map[string]string{"header": secret}}
 	}); err != nil {
 		t.Fatal(err)
@@ -115,7 +115,7 @@ func TestDumpHasNoSecrets(t *testing.T) {
 // A source that fails is named, and the rest is there.
 func TestDumpOfWhatIsBroken(t *testing.T) {
 	p := diagtest.NewHost(t)
-	diagtest.Shell(t, p.Namespace, "umount -l "+p.Engine.Inside().Key(p.Sandbox))
+	diagtest.Shell(t, p.Namespace, "umount -l "+p.Engine.Key(p.Sandbox))
 	fixture.OK(t, os.Remove(filepath.Join(p.RunDir, "resolv.conf")))
 	files := unpacked(t, p.Options())
 	for _, want := range []string{"containers/web/network.txt: ", "host/resolv.conf: "} {

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -38,7 +38,7 @@ type locateReply struct {
 
 // Locate returns the other hosts that say that they have an address, or publish a port. It leaves out the hosts that are down
 // or do not answer. A worker finds none.
-func Locate(ctx context.Context, e engine.Inside, sought Sought) []agent.Peer {
+func Locate(ctx context.Context, e *engine.Engine, sought Sought) []agent.Peer {
 	state := ClusterStateOf(e)
 	peers := slices.DeleteFunc(state.Peers, func(p agent.Peer) bool { return state.StateOf(p).Off() })
 	if len(peers) == 0 || !state.Quorum() || e.Shared.Restricted(e.ID()) {
@@ -61,7 +61,7 @@ func Locate(ctx context.Context, e engine.Inside, sought Sought) []agent.Peer {
 
 // answerLocate answers an administrator host's Locate.
 func (o Options) answerLocate(ctx context.Context, from string, sought Sought) locateReply {
-	e := o.Engine.Inside()
+	e := o.Engine
 	if e.Shared.Restricted(from) {
 		return locateReply{}
 	}
@@ -74,7 +74,7 @@ func (o Options) answerLocate(ctx context.Context, from string, sought Sought) l
 }
 
 // publishes reports whether this host publishes a port to other machines, for a service or for a container on a cluster network.
-func publishes(e engine.Inside, protocol netstate.Protocol, port uint16) bool {
+func publishes(e *engine.Engine, protocol netstate.Protocol, port uint16) bool {
 	const fromHostProcess = false
 	address := e.Self().Address
 	if service, found := e.PublishedAtAddress(protocol, port, address); found && service.Serves(address, fromHostProcess) {

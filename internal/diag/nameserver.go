@@ -11,10 +11,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/dns/resolvconf"
 	"github.com/docker/libnetwork/internal/dns/resolver"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/netns"
 )
 
@@ -97,7 +97,7 @@ func (o Options) NameServers() ([]netip.Addr, error) {
 }
 
 // ChosenServers returns the name servers that were set for a container, other than the daemon's own.
-func (s *Scene) ChosenServers(e engine.Inside, sb *cnm.Sandbox) (out []netip.Addr) {
+func (s *Scene) ChosenServers(e *engine.Engine, sb *cnm.Sandbox) (out []netip.Addr) {
 	texts := slices.Clone(sb.DNS)
 	for _, ep := range s.Members[sb.ID] {
 		texts = append(texts, ep.DNS...)
@@ -124,7 +124,7 @@ func (s *Scene) OutsideServers(o Options) []netip.Addr {
 }
 
 // FirstAnswering returns the first of the servers that answers the host, or zero.
-func FirstAnswering(ctx context.Context, e engine.Inside, servers []netip.Addr) netip.Addr {
+func FirstAnswering(ctx context.Context, e *engine.Engine, servers []netip.Addr) netip.Addr {
 	all := QueryServers(ctx, e.HostNamespace(), servers...)
 	if i := slices.IndexFunc(all, Query.Answered); i >= 0 {
 		return servers[i]

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/echo"
 )
 
@@ -23,7 +23,7 @@ func Pingable(e *engine.Engine, from *cnm.Endpoint, to *cluster.RemoteEndpoint, 
 	if at.Is6() {
 		source = from.IPv6.Addr()
 	}
-	if n == nil || !e.Inside().Egress.Judge(from.SandboxID, AnyICMP, netip.AddrPortFrom(at, 0)).Passes() {
+	if n == nil || !e.Egress.Judge(from.SandboxID, AnyICMP, netip.AddrPortFrom(at, 0)).Passes() {
 		return false
 	}
 	sender := &cnm.Sender{NetworkID: n.ID, Labels: cnm.LabelsOf(from, v.Sandbox(from.SandboxID)), Networks: cnm.SharedNetworks(v, from.SandboxID, n)}
@@ -80,7 +80,7 @@ type PingTest struct {
 func PingTests(e *engine.Engine) []PingTest {
 	v := e.View()
 	var peers map[netip.Addr]cluster.Peer
-	if shared := e.Inside().Shared; shared != nil {
+	if shared := e.Shared; shared != nil {
 		peers = shared.Peers()
 	}
 	var out []PingTest
@@ -102,7 +102,7 @@ func PingTests(e *engine.Engine) []PingTest {
 		if len(members) > 1 {
 			way.otherwise = v.Sandbox(members[1].SandboxID).NamespacePath()
 		}
-		places := e.Inside().Elsewhere(n.ID)
+		places := e.Elsewhere(n.ID)
 		slices.SortFunc(places, func(a, b *cluster.RemoteEndpoint) int {
 			return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Name, b.Name))
 		})
@@ -239,7 +239,7 @@ func (c *PingTest) Loss() string {
 }
 
 func tunnelPort(e *engine.Engine, n *cnm.Network) (port uint16) {
-	for _, part := range e.Inside().Parts(n.Owner()) {
+	for _, part := range e.Parts(n.Owner()) {
 		for _, link := range part.Links {
 			port = max(port, link.Tunnel.Port)
 		}
@@ -256,7 +256,7 @@ func PathMTU(e *engine.Engine, ep *cnm.Endpoint) (mtu int) {
 			mtu = to
 		}
 	}
-	for _, part := range e.Inside().Parts(ep.Owner()) {
+	for _, part := range e.Parts(ep.Owner()) {
 		for _, link := range part.Links {
 			lower(link.MTU)
 		}

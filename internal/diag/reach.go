@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster/hoststate"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/echo"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
@@ -48,13 +48,13 @@ func (o Options) Gather(ctx context.Context, q HostQuestion, hosts []httpapi.Rea
 
 	ctx, cancel := context.WithTimeout(ctx, AnswerTime)
 	defer cancel()
-	texts, err := o.Engine.Inside().Shared.Requests.Ask(ctx, to, q, expected)
+	texts, err := o.Engine.Shared.Requests.Ask(ctx, to, q, expected)
 	if err != nil {
 		return out, nil, err
 	}
 	answers := mergeAnswers(o.Engine.View(), &out, texts)
 
-	cluster := ClusterStateOf(o.Engine.Inside()) // read now, because a host may have gone down during the wait
+	cluster := ClusterStateOf(o.Engine) // read now, because a host may have gone down during the wait
 	out.Problems = append(out.Problems, findProblems(out, cluster.stateByID)...)
 	return out, answers, nil
 }

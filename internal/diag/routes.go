@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
@@ -47,7 +47,7 @@ func (s *Scene) BrokenBridgePort(sb *cnm.Sandbox) Obstacle {
 
 // DivertedNeighbour returns an obstacle if an address is in the subnet of one of the host's links, but a routing rule, such
 // as a VPN's, sends its packets by another link.
-func (s *Scene) DivertedNeighbour(e engine.Inside, address netip.Addr) Obstacle {
+func (s *Scene) DivertedNeighbour(e *engine.Engine, address netip.Addr) Obstacle {
 	main, found := s.Machine.Host.Way(address)
 	if !found || main.Gateway.IsValid() || main.Destination.Bits() == 0 || s.Machine.Host.Local(address) {
 		return Obstacle{}
@@ -82,7 +82,7 @@ func (d detour) String() string {
 
 // Detours asks the kernel for the route to each address that is in a bridge's subnet, and returns the routes
 // that lead elsewhere. It leaves out a bridge that has lost its route: other checks report that.
-func (s *Scene) Detours(ctx context.Context, e engine.Inside, addresses ...netip.Addr) (out []detour, _ error) {
+func (s *Scene) Detours(ctx context.Context, e *engine.Engine, addresses ...netip.Addr) (out []detour, _ error) {
 	links, err := survey.OutputLinks(ctx, e.HostNamespace(), addresses)
 	if err != nil {
 		return nil, cnm.Wrap("look up the routes to containers", err)

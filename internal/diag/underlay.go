@@ -10,13 +10,13 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cluster/liveness"
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/drivers/overlay"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -29,7 +29,7 @@ type Obstacle struct {
 
 // CheckTunnelEnd returns the link, route or firewall rule of this host that blocks the tunnel to another host. The tunnel
 // is that of network n or, if n is nil, the one whose probes get no answer, or else the encrypted one if it is in use.
-func (s *Scene) CheckTunnelEnd(e engine.Inside, hostID string, n *cnm.Network) Obstacle {
+func (s *Scene) CheckTunnelEnd(e *engine.Engine, hostID string, n *cnm.Network) Obstacle {
 	state := ClusterStateOf(e)
 	p := state.Peer(hostID) // of an unknown host, only the links are checked
 	encrypted := p.Encrypted == liveness.Down || (p.Encrypted == liveness.Up && p.Plain != liveness.Down)
@@ -77,7 +77,7 @@ func (s *Scene) findMissingLink(self *cnm.Self, n *cnm.Network, encrypted bool) 
 }
 
 // checkPathTo returns the route or firewall rule that keeps this host and an address from reaching each other's UDP port.
-func (s *Scene) checkPathTo(e engine.Inside, address netip.Addr, port uint16) Obstacle {
+func (s *Scene) checkPathTo(e *engine.Engine, address netip.Addr, port uint16) Obstacle {
 	way, err := survey.RouteOf(e.HostNamespace(), "", netip.Addr{}, address)
 	if err != nil {
 		return Obstacle{}
@@ -115,7 +115,7 @@ func (s *Scene) checkPathTo(e engine.Inside, address netip.Addr, port uint16) Ob
 // ReportTunnelEnd checks this host's end of the tunnel to a host that asks. networkID may be empty. The result is nil if
 // nothing was checked. It counts only if the tunnel is silent: a stateful firewall may drop a first packet, and still pass replies.
 func (o Options) ReportTunnelEnd(ctx context.Context, asker, networkID string) *Obstacle {
-	e := o.Engine.Inside()
+	e := o.Engine
 	n := e.View().Network(networkID)
 	if n != nil && n.TunnelID == 0 {
 		n = nil
@@ -136,7 +136,7 @@ func (o Options) stranger(ctx context.Context, p agent.Peer) Obstacle {
 	limited, cancel := context.WithTimeout(ctx, ProbeTime)
 	defer cancel()
 	fix := fmt.Sprintf("compare that host's MAC address with the one in \"ip neighbour show %s\", and run there: dnet doctor", p.Address)
-	switch err := o.Engine.Inside().Connect(limited, netip.AddrPortFrom(p.Address, membership.JoinPort)); {
+	switch err := o.Engine.Connect(limited, netip.AddrPortFrom(p.Address, membership.JoinPort)); {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return Obstacle{fmt.Sprintf("%s refuses TCP port %d, at which a running daemon listens: that daemon may be stopped, another machine may have that address, or a firewall rejects this host", p.Address, membership.JoinPort), fix}
 	case err == nil && !o.Answers(ctx, p.ID, p.Address):
@@ -154,7 +154,7 @@ func (h *ClusterState) isDirect(p agent.Peer) bool {
 // ObstacleTo returns the reason why another host does not answer through the tunnel, as far as this host can tell. The
 // tunnel is that of network n or, if n is nil, the one that is down.
 func (s *Scene) ObstacleTo(ctx context.Context, o Options, hostID string, n *cnm.Network) Obstacle {
-	e := o.Engine.Inside()
+	e := o.Engine
 	state := ClusterStateOf(e)
 	p := state.Peer(hostID)
 	if obstacle := s.CheckTunnelEnd(e, hostID, n); obstacle.What != "" || !state.isDirect(p) {

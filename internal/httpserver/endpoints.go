@@ -4,9 +4,9 @@ import (
 	"errors"
 	"maps"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 // selection is an endpoint filter from a query. An empty ID matches any network or sandbox.

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 // heartbeat is the interval of keep-alive comments on an idle event stream. It is well below the usual proxy timeout of

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 // DocumentWith is Document with other descriptions than the embedded ones.

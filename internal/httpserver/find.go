@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 

@@ -18,16 +18,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/httpserver"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
 // daemon is an interface with an engine on a machine of its own.
 type daemon struct {
-	engine  engine.Inside
+	engine  *engine.Engine
 	handler *httpserver.Server
 	host    string
 	owners  *owners
@@ -70,7 +70,7 @@ func newMember(t testing.TB, shared engine.Store) *daemon {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.engine = e.Inside()
+	d.engine = e
 	t.Cleanup(func() {
 		d.deleteSandboxes(t)
 		d.engine.Close()
@@ -185,7 +185,7 @@ func (d *daemon) clear(t testing.TB, but string) {
 // checkMachine reports what the machine holds otherwise than the records say.
 func (d *daemon) checkMachine(t testing.TB) {
 	t.Helper()
-	kerneltest.WaitIdle(t, d.engine.Inside())
+	kerneltest.WaitIdle(t, d.engine)
 	if found, err := d.engine.Repair(context.Background(), engine.RepairOptions{DryRun: true}); err != nil || len(found) > 0 {
 		t.Errorf("differs from the records: %v %v", found, err)
 	}

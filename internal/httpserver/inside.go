@@ -13,7 +13,7 @@ type Inside struct{ server *Server }
 
 // NewInside returns an Inside that serves the same routes as New.
 func NewInside(o Options) Inside {
-	return Inside{&Server{Options: o, engine: o.Engine.Inside(), repairs: o.Engine.Repair, private: true}}
+	return Inside{&Server{Options: o, engine: o.Engine, repairs: o.Engine.Repair, private: true}}
 }
 
 // Answer calls the handler of the route that matches method and path. If the route takes a request body, the "in"

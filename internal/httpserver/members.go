@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/util/plaintext"
 )
 

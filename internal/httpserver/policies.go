@@ -10,11 +10,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
@@ -92,7 +92,7 @@ func (s *Server) getPolicy(r *request) (any, error) {
 	view := s.policyView(n, p)
 	view.Warnings = append(view.Warnings, s.lagging(r.Context(), n)...)
 	if p.Egress != nil {
-		view.Warnings = append(view.Warnings, s.engine.Inside().Egress.DNSProblems(r.Context(), n.ID, p.Name)...)
+		view.Warnings = append(view.Warnings, s.engine.Egress.DNSProblems(r.Context(), n.ID, p.Name)...)
 	}
 	return view, nil
 }

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/httpserver"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
@@ -286,7 +286,7 @@ func TestConnectForNobody(t *testing.T) {
 	req := httptest.NewRequest("POST", "/networks/web/connect", strings.NewReader(`{"sandbox":{"container_id":"one"}}`))
 	req.Header.Set("Content-Type", "application/json")
 	answer := httptest.NewRecorder()
-	d.handler.ServeHTTP(answer, req.WithContext(hungUp{req.Context(), d.engine.Engine}))
+	d.handler.ServeHTTP(answer, req.WithContext(hungUp{req.Context(), d.engine}))
 	if left := countRecords(d); answer.Code != http.StatusRequestTimeout || left[1]+left[2] > 0 {
 		t.Errorf("%d %s; %d endpoints and %d sandboxes", answer.Code, answer.Body, left[1], left[2])
 	}

@@ -41,7 +41,7 @@ func (f *follower) reportCheckpoints() {
 		}
 	}
 	if report := readCheckpoints(f.docker.Settings().DataRoot, ours); len(report.Order) > 0 {
-		f.Engine.Inside().Naming.SetDockerNetworks(report)
+		f.Engine.Naming.SetDockerNetworks(report)
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/test/rig"
 )
@@ -53,7 +53,7 @@ func TestPortFollowsReplicasToAnotherNetwork(t *testing.T) {
 		for _, replica := range replicas {
 			ep, err := replica.Host.CreateEndpoint(ctx, engine.Endpoint{Name: replica.Endpoint.Name, NetworkID: outer.ID})
 			ok(c.T, err)
-			ok(c.T, replica.Host.Inside().Join(ctx, engine.Attachment{Endpoint: ep, Sandbox: replica.Sandbox}))
+			ok(c.T, replica.Host.Engine.Join(ctx, engine.Attachment{Endpoint: ep, Sandbox: replica.Sandbox}))
 			label(replica)
 		}
 		for _, h := range c.Hosts() {

@@ -163,7 +163,7 @@ func (f *follower) describeTask(ctx context.Context, sb *cnm.Sandbox) {
 	}
 	health, err := f.Containerd.health(ctx, strings.TrimSuffix(members[i].Labels[cnm.LabelCNIContainer], "-"+sb.Runtime.ID), sb.Runtime.ID)
 	if err == nil && health != sb.Runtime.Health {
-		err = f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Health = health })
+		err = f.Engine.EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Health = health })
 	}
 	if err != nil {
 		f.Log.Debug("ask containerd for a container's health", "container", sb.Called(), "error", err)

@@ -33,7 +33,7 @@ func CoverPorts(ctx context.Context, o Options, sandboxID string, requested []cn
 	if err != nil || len(ports) == 0 {
 		return err
 	}
-	err = o.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
+	err = o.Engine.EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
 		sb.Runtime.Published = ports
 		if sb.Runtime.ID != "" { // Docker answers the first inspection only after the start, and so after this join
 			sb.Runtime.PortsVersion = time.Now()
@@ -89,7 +89,7 @@ func (o Options) withoutTaken(ctx context.Context, ports []cnm.PortBinding) ([]c
 			ports = slices.DeleteFunc(ports, overlapping(other.Runtime.Published))
 			continue
 		}
-		err := o.Engine.Inside().EditContainer(ctx, other, func(other *cnm.Sandbox, _ []*cnm.Endpoint) {
+		err := o.Engine.EditContainer(ctx, other, func(other *cnm.Sandbox, _ []*cnm.Endpoint) {
 			other.Runtime.Published, other.Runtime.Uplink = nil, cnm.Uplink{Gateway: other.Runtime.Uplink.Gateway}
 		})
 		if err != nil && !errors.Is(err, cnm.NotFound) {

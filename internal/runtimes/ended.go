@@ -70,7 +70,7 @@ func (f *follower) markPaused(ctx context.Context, id string) {
 		if sb.Runtime.ID != id {
 			continue
 		}
-		_ = f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { // an inspection follows, and reports errors
+		_ = f.Engine.EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { // an inspection follows, and reports errors
 			sb.Runtime.Health = cmp.Or(sb.Runtime.Health, healthPaused)
 		})
 	}
@@ -89,5 +89,5 @@ func (f *follower) markStopped(ctx context.Context, sb *cnm.Sandbox) error {
 	if sb.Runtime.ID == "" {
 		return errStopped
 	}
-	return errors.Join(errStopped, f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Health = healthStopped }))
+	return errors.Join(errStopped, f.Engine.EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Health = healthStopped }))
 }

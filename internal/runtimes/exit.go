@@ -140,7 +140,7 @@ func (f *follower) awaitProcess(ctx context.Context, id string, main cnm.Process
 func (f *follower) handleExit(ctx context.Context, id string, main cnm.Process) {
 	markStopped := func(sb *cnm.Sandbox, hasExited bool) error {
 		// A commit that is cancelled halfway would only be rolled back.
-		return f.Engine.Inside().EditContainer(context.WithoutCancel(ctx), sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
+		return f.Engine.EditContainer(context.WithoutCancel(ctx), sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
 			if f.mainProcessOf(sb) == main { // otherwise the container runs again
 				sb.Runtime.Health = healthStopped
 				sb.Runtime.Exited = sb.Runtime.Exited || hasExited
@@ -210,7 +210,7 @@ func (f *follower) watchNamespaces(ctx context.Context) {
 
 // deleteDead deletes a sandbox whose namespace is gone.
 func (f *follower) deleteDead(ctx context.Context, sb *cnm.Sandbox) error {
-	err := f.Engine.Inside().DeleteSandbox(context.WithoutCancel(ctx), sb)
+	err := f.Engine.DeleteSandbox(context.WithoutCancel(ctx), sb)
 	if err == nil {
 		f.Log.Info("removed a container whose network namespace is gone", "container", sb.Called())
 	}
@@ -247,7 +247,7 @@ func (f *follower) findRestarted(ctx context.Context, sb *cnm.Sandbox) {
 		return
 	}
 
-	_ = f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { // the next attempt to inspect repeats it
+	_ = f.Engine.EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { // the next attempt to inspect repeats it
 		if sb.Runtime.Exited {
 			sb.Runtime.Process, sb.Runtime.Exited, sb.Runtime.Health = main, false, ""
 		}

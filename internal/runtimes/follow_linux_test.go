@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
@@ -38,7 +38,7 @@ func await(t *testing.T, what string, done func() bool) {
 
 // host has the network "app", on which only role=web may reach role=db, and follows a podman at socket.
 type host struct {
-	engine.Inside
+	*engine.Engine
 	t       *testing.T
 	network *engine.Network
 	socket  string
@@ -51,7 +51,7 @@ func newHost(t *testing.T) *host {
 	dir := t.TempDir()
 	e, err := engine.Open(t.Context(), engine.Config{HostNamespace: kerneltest.NewNamespace(t), DataDir: dir, ExecRoot: filepath.Join(dir, "run")})
 	ok(t, err)
-	h := &host{Inside: e.Inside(), t: t, socket: filepath.Join(dir, "s")}
+	h := &host{Engine: e, t: t, socket: filepath.Join(dir, "s")}
 	h.network, err = h.CreateNetwork(t.Context(), engine.Network{Name: "app", Driver: "bridge", EnableIPv4: true})
 	ok(t, err)
 	ok(t, h.CreatePolicy(t.Context(), h.network, engine.Policy{

@@ -134,7 +134,7 @@ func (f *follower) applyTrust(ctx context.Context) {
 			continue
 		}
 
-		err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Image = is })
+		err := f.Engine.EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Image = is })
 		if err != nil && !errors.Is(err, cnm.NotFound) {
 			f.Log.Error("apply the setting distrustimagelabels", "container", sb.Called(), "error", err)
 		}

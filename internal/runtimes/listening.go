@@ -140,7 +140,7 @@ func (f *follower) pollListener(ctx context.Context, id string) {
 			continue
 		}
 
-		err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
+		err := f.Engine.EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
 			sb.Runtime.NotListening = false
 		})
 		if err == nil || errors.Is(err, cnm.NotFound) {

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 // list builds the listing of a container on a cluster network, for the read-only Docker API. A container whose labels cannot
@@ -85,7 +85,7 @@ func (f *follower) applyListing(ctx context.Context) {
 		if f.List && !tooTrusting {
 			continue
 		}
-		err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Listing = nil })
+		err := f.Engine.EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Listing = nil })
 		if err != nil && !errors.Is(err, cnm.NotFound) {
 			f.Log.Error("apply the setting dockerapi", "container", sb.Called(), "error", err)
 		}

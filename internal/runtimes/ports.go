@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 // publishedPorts returns the ports that Docker itself publishes for a container, one binding per port. Docker's list

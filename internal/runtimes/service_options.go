@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 // declareOptions configures a service's options from a container's labels. It runs before the container's endpoints
@@ -38,7 +38,7 @@ func (f *follower) declareOptions(ctx context.Context, s service, members []*cnm
 }
 
 func (f *follower) setOptions(ctx context.Context, n *cnm.Network, name string, s service) (err error) {
-	e := f.Engine.Inside()
+	e := f.Engine
 	all := e.View().WithServices().EndpointsOf(n.ID)
 	i := slices.IndexFunc(all, func(ep *cnm.Endpoint) bool { return ep.Balanced && ep.Name == name })
 	var service *cnm.Endpoint

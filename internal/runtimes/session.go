@@ -251,6 +251,6 @@ func (s *session) set(id string, p placed) {
 func (s *session) report() {
 	if s.surveyed {
 		s.f.reported.Store(true)
-		s.f.Engine.Inside().Naming.SetDockerNetworks(dockerNetworks(s.running))
+		s.f.Engine.Naming.SetDockerNetworks(dockerNetworks(s.running))
 	}
 }

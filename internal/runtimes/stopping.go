@@ -33,7 +33,7 @@ func (f *follower) signalled(ctx context.Context, id string, signal int, at time
 		}
 		f.awaitExit(ctx, sb, true)
 		f.group.Go(func() {
-			err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Stopping = true })
+			err := f.Engine.EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Stopping = true })
 			if err != nil && !errors.Is(err, cnm.NotFound) && ctx.Err() == nil {
 				f.Log.Warn("a stopping container still gets new connections", "container", sb.Called(), "error", err)
 			}
@@ -81,7 +81,7 @@ func (f *follower) returnSurvivor(ctx context.Context, id string) {
 			continue
 		}
 		ended := false
-		_ = f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
+		_ = f.Engine.EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
 			if ended = ended || f.endStop(id); ended {
 				sb.Runtime.Stopping, sb.Runtime.Health = false, c.health()
 			}

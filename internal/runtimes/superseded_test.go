@@ -3,8 +3,8 @@ package runtimes
 import (
 	"testing"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/runtimes/docker/server"
 	"github.com/docker/libnetwork/test/rig"
 )

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/backoff"
@@ -28,7 +28,7 @@ type translator struct {
 // run follows the containers of all runtimes until ctx is done.
 func (t *translator) run(ctx context.Context) {
 	t.group.Go(func() {
-		t.engine.Inside().WatchServicePorts(ctx, func(ports map[string][]cnm.PortBinding) { t.setServicePorts(ctx, ports) })
+		t.engine.WatchServicePorts(ctx, func(ports map[string][]cnm.PortBinding) { t.setServicePorts(ctx, ports) })
 	})
 
 	t.wakeAll(ctx)
@@ -173,7 +173,7 @@ func (t *translator) update(ctx context.Context, sb *cnm.Sandbox) (done bool) {
 }
 
 func (t *translator) commit(ctx context.Context, sb *cnm.Sandbox, wanted []netstate.Translation) error {
-	return t.engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
+	return t.engine.EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
 		sb.Runtime.Translations = wanted
 	})
 }

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork"
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/diag/why"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 )
@@ -21,7 +21,7 @@ func TestWhyBesideSourceRule(t *testing.T) {
 	fixture.Published(t, c, fixture.Must[libnetwork.Network](t)(c.NewNetwork("bridge", "n", "")), "web", fixture.TCP(80, 8080))
 	l.Uplink(t, "lan1", []string{"198.18.0.1"}, []string{"198.18.0.2"})
 	why := func() httpapi.Explanation {
-		o := diag.Options{Engine: c.(interface{ Inside() engine.Inside }).Inside().Engine}
+		o := diag.Options{Engine: c.(interface{ Engine() *engine.Engine }).Engine()}
 		return fixture.Must[httpapi.Explanation](t)(why.Explain(t.Context(), o, "host", "198.18.0.1", 8080, "tcp"))
 	}
 	if e := why(); e.Outcome != httpapi.OutcomeArrives {

@@ -12,12 +12,12 @@ import (
 
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/config"
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/dns/etchosts"
 	"github.com/docker/libnetwork/internal/dns/resolvconf"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 	"github.com/docker/libnetwork/test/storeserver"
@@ -32,8 +32,8 @@ func overlayHost(t *testing.T) (namespace string, open func() libnetwork.Network
 	return h.Each[0].Host, func() libnetwork.NetworkController { return h.Open(0, config.OptionDiscoveryAddress(address)) }
 }
 
-func engineOf(c libnetwork.NetworkController) engine.Inside {
-	return c.(interface{ Inside() engine.Inside }).Inside()
+func engineOf(c libnetwork.NetworkController) *engine.Engine {
+	return c.(interface{ Engine() *engine.Engine }).Engine()
 }
 
 // deleteContainers leaves the sandbox for host access to the controller, and waits until that is gone too.
@@ -99,7 +99,7 @@ func TestGatewayNetworkHasNoNames(t *testing.T) {
 			wantNames(t, client, dns.TypeA, map[string]string{stranger: "SERVFAIL"}) // there is no upstream server
 		}
 		strangers = append(strangers, name)
-		said := fixture.Must[httpapi.Explanation](t)(why.Explain(t.Context(), diag.Options{Engine: engineOf(c).Engine}, "host", name, 80, "tcp"))
+		said := fixture.Must[httpapi.Explanation](t)(why.Explain(t.Context(), diag.Options{Engine: engineOf(c)}, "host", name, 80, "tcp"))
 		if !slices.ContainsFunc(said.Steps, func(s httpapi.Step) bool { return strings.Contains(s.What, "has the address "+own[0].String()+" ") }) {
 			t.Errorf("why does not take %s for %s: %+v", name, own[0], said.Steps)
 		}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
@@ -112,16 +112,16 @@ func (c change) try(t *testing.T, options map[string]string, watch bool) {
 	e, err := engine.Open(ctx, engine.Config{HostNamespace: host, DataDir: t.TempDir(), ExecRoot: t.TempDir(), Transient: !watch, Log: slog.New(slog.DiscardHandler)})
 	check(t, err)
 	defer e.Close()
-	n, err := e.Inside().CreateNetwork(ctx, engine.Network{
+	n, err := e.CreateNetwork(ctx, engine.Network{
 		Name: "web", Driver: "bridge", EnableIPv4: true, EnableIPv6: true, Options: map[string]string{"com.docker.network.bridge.name": "web0"},
 	})
 	check(t, err)
-	sb, err := e.Inside().CreateSandbox(ctx, engine.Sandbox{ContainerID: "c"})
+	sb, err := e.CreateSandbox(ctx, engine.Sandbox{ContainerID: "c"})
 	check(t, err)
-	defer func() { check(t, e.Inside().DeleteSandbox(ctx, sb)) }()
-	ep, err := e.Inside().CreateEndpoint(ctx, engine.Endpoint{Name: "c", NetworkID: n.ID, Options: options})
+	defer func() { check(t, e.DeleteSandbox(ctx, sb)) }()
+	ep, err := e.CreateEndpoint(ctx, engine.Endpoint{Name: "c", NetworkID: n.ID, Options: options})
 	check(t, err)
-	check(t, e.Inside().Join(ctx, engine.Attachment{Endpoint: ep, Sandbox: sb}))
+	check(t, e.Join(ctx, engine.Attachment{Endpoint: ep, Sandbox: sb}))
 	repair := func(dryRun bool) string {
 		differences, err := e.Repair(ctx, engine.RepairOptions{DryRun: dryRun})
 		check(t, err)
@@ -129,7 +129,7 @@ func (c change) try(t *testing.T, options map[string]string, watch bool) {
 	}
 	where := host
 	if c.inside {
-		where = e.Inside().Key(sb)
+		where = e.Key(sb)
 	}
 	want := state(t, where)
 	sh(t, where, "veth=veth"+ep.ID[:11]+"; "+c.command)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 	"github.com/docker/libnetwork/test/stats"
@@ -162,7 +162,7 @@ func BenchmarkGoalJobPolicy(b *testing.B) {
 				for range jobsPerRound {
 					fixture.OK(b, s.job("next")())
 				}
-				kerneltest.WaitIdle(b, s.engine.Inside())
+				kerneltest.WaitIdle(b, s.engine)
 				costs[i] = append(costs[i], (cpuTime(b)-before)/jobsPerRound)
 			}
 		}

@@ -10,11 +10,11 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/diag/doctor"
 	"github.com/docker/libnetwork/internal/diag/why"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 )
@@ -135,7 +135,7 @@ func TestGrantsSurvive(t *testing.T) {
 	s.want(namespace, addresses(other4, other6), try{"tcp", 80, false})
 	s.open()
 	fixture.Eventually(t, "the addresses are adopted", func() bool {
-		return s.engine.Inside().Egress.Judge(build.Sandbox().ID, 6, netip.AddrPortFrom(remote()[1], 80)).By == "names.ci"
+		return s.engine.Egress.Judge(build.Sandbox().ID, 6, netip.AddrPortFrom(remote()[1], 80)).By == "names.ci"
 	})
 	s.remove("names")
 	s.want(namespace, remote(), nothing...)
@@ -175,7 +175,7 @@ func TestFirstConnections(t *testing.T) {
 func TestRawPackets(t *testing.T) {
 	eachHost(t, func(s *site) {
 		s.create("shut", "app=build")
-		bridge := s.engine.Inside().Parts(s.network.Owner())[0].Links[0].MAC
+		bridge := s.engine.Parts(s.network.Owner())[0].Links[0].MAC
 		wire := kerneltest.NewTap(s, s.Neighbor, "eth0")
 		for _, app := range []string{"build", "free"} {
 			c := s.add(app, app)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 )
@@ -208,7 +208,7 @@ func (s *site) resolve(c *engine.Container, name string, rcode int) {
 
 func (s *site) wantNoDrift() {
 	s.Helper()
-	kerneltest.WaitIdle(s, s.engine.Inside())
+	kerneltest.WaitIdle(s, s.engine)
 	if found, err := s.engine.Repair(s.Context(), engine.RepairOptions{DryRun: true}); err != nil || len(found) > 0 {
 		s.Errorf("the kernel differs from the records: %v, %+v", err, found)
 	}

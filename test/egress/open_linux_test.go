@@ -14,8 +14,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 )
@@ -114,7 +114,7 @@ func (s *site) wantOpen(when string, streams []stream) {
 // vips creates the service of an alias, and returns its VIPs once a client reaches them.
 func (s *site) vips(name string, client *engine.Container) []netip.Addr {
 	s.Helper()
-	ep := fixture.Must[*engine.Endpoint](s)(s.engine.Inside().CreateEndpoint(s.Context(), engine.Endpoint{Name: name, NetworkID: s.network.ID, Balanced: true}))
+	ep := fixture.Must[*engine.Endpoint](s)(s.engine.CreateEndpoint(s.Context(), engine.Endpoint{Name: name, NetworkID: s.network.ID, Balanced: true}))
 	vips := cnm.Addresses(ep)
 	for range kerneltest.Poll(kerneltest.Limit) {
 		if !slices.ContainsFunc(vips, func(vip netip.Addr) bool {
@@ -202,7 +202,7 @@ func TestForgedSegmentsBesideOpenConnections(t *testing.T) {
 	open := s.connect("not allowed", build.Namespace(), web.Namespace(), web.Addresses(), clientFirst)
 	s.create("some", "app=build", "app=web:80", kerneltest.RemoteIPv4+":80", "["+kerneltest.RemoteIPv6+"]:80")
 	s.want(build.Namespace(), remote(), try{"tcp", 80, true}) // so that no packet waits for a neighbour
-	bridge := s.engine.Inside().Parts(s.network.Owner())[0].Links[0].MAC
+	bridge := s.engine.Parts(s.network.Owner())[0].Links[0].MAC
 	inside, neighbour, wire := kerneltest.NewTap(t, build.Namespace(), "eth0"), kerneltest.NewTap(t, web.Namespace(), "eth0"), kerneltest.NewTap(t, s.Neighbor, "eth0")
 	const ack, synAck = 16, 18
 	for i, one := range open {

@@ -75,7 +75,7 @@ func TestDataIsIntactThroughCards(t *testing.T) {
 			l.overlay("plain")
 			l.overlay("encrypted")
 			cached := !slices.ContainsFunc([]string{"5.", "6.1."}, func(old string) bool { return strings.HasPrefix(kernel.Release(), old) })
-			if reason := l.engines[first].Inside().FlowCache().Unavailable; cached != (reason == nil) {
+			if reason := l.engines[first].FlowCache().Unavailable; cached != (reason == nil) {
 				t.Fatalf("on Linux %s the cache is unavailable: %v", kernel.Release(), reason)
 			}
 			for _, on := range []bool{true, false} {

@@ -14,9 +14,9 @@ import (
 	"github.com/google/nftables"
 
 	_ "github.com/docker/libnetwork/encryption"
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/memory"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 )
@@ -210,7 +210,7 @@ func (l *lab) sandbox(host int, container string) *cnm.Sandbox {
 // label sets a container's label, as its runtime may after the start.
 func (l *lab) label(host int, container, key, value string) {
 	l.Helper()
-	fixture.OK(l, l.engines[host].Inside().EditContainer(context.Background(), l.sandbox(host, container), func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
+	fixture.OK(l, l.engines[host].EditContainer(context.Background(), l.sandbox(host, container), func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
 		sb.Runtime.Labels = map[string]string{key: value}
 	}))
 }

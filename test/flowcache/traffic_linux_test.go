@@ -121,7 +121,7 @@ func (l *lab) wantCached(p pair) {
 			return
 		}
 	}
-	l.Fatalf("%s: the firewalls see %d packets of %d round trips; the cache is %+v", p.name, seen, trips, l.engines[first].Inside().FlowCache())
+	l.Fatalf("%s: the firewalls see %d packets of %d round trips; the cache is %+v", p.name, seen, trips, l.engines[first].FlowCache())
 }
 
 func (l *lab) wantFullPath(when string, p pair) {

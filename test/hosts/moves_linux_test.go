@@ -16,9 +16,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/memory"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/util/parallel"
 	_ "github.com/docker/libnetwork/stores/etcd"
@@ -41,10 +41,10 @@ type host struct {
 	config  engine.Config
 	store   string
 	machine *kerneltest.Fake
-	inside
+	*inside
 }
 
-type inside = engine.Inside
+type inside = engine.Engine
 
 func (h *host) open() {
 	h.t.Helper()
@@ -56,7 +56,7 @@ func (h *host) open() {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	h.inside = e.Inside()
+	h.inside = e
 }
 
 func hostID(i int) string { return fmt.Sprintf("%04x%060x", i+1, i+1) }

@@ -153,7 +153,7 @@ func initFunctions(f file) []string {
 	for _, function := range functions(f) {
 		if function.Recv == nil && function.Name.Name == "init" && !slices.ContainsFunc(registering, func(p string) bool { return matches(p, module+"/"+f.pkg) }) {
 			line := f.set.Position(function.Pos()).Line
-			out = append(out, fmt.Sprintf("%s:%d: no init functions: list what there is in engine/builtin.go", f.name, line))
+			out = append(out, fmt.Sprintf("%s:%d: no init functions: list what there is in internal/engine/builtin.go", f.name, line))
 		}
 	}
 	return out

@@ -8,9 +8,9 @@ import (
 )
 
 // kernelChanges returns a sentence for each call of kernel.Host's Apply outside the core. The check has no types: it takes any method
-// Apply with two arguments for that one. The exception, engine/lost.go, closes the ports of an engine whose records are lost.
+// Apply with two arguments for that one. The exception, internal/engine/lost.go, closes the ports of an engine whose records are lost.
 func kernelChanges(f file) (out []string) {
-	if f.isTest() || f.name == "engine/lost.go" || matchesAny([]string{"internal/core", "internal/kernel/...", "test/..."}, module+"/"+f.pkg) {
+	if f.isTest() || f.name == "internal/engine/lost.go" || matchesAny([]string{"internal/core", "internal/kernel/...", "test/..."}, module+"/"+f.pkg) {
 		return nil
 	}
 	ast.Inspect(f.syntax, func(n ast.Node) bool {
@@ -63,8 +63,8 @@ func TestKernelChangesBite(t *testing.T) {
 		complaints           int
 	}{
 		{"internal/cluster/underlay", "a.go", "u.Host.Apply(ctx, changes)", 1},
-		{"engine", "a.go", "e.host.Apply(ctx, changes)", 1},
-		{"engine", "lost.go", "e.host.Apply(ctx, changes)", 0},
+		{"internal/engine", "a.go", "e.host.Apply(ctx, changes)", 1},
+		{"internal/engine", "lost.go", "e.host.Apply(ctx, changes)", 0},
 		{"internal/core", "a.go", "c.host.Apply(ctx, changes)", 0},
 		{"cmd/internal/command", "a.go", "client.Apply(ctx, declared, dryRun)", 0},
 		{"internal/feature/overlay", "a.go", "change.Repair, change.Found = true, before", 1},

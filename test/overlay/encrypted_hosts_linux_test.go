@@ -14,7 +14,7 @@ import (
 
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/config"
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/test/fixture"

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/datastore/etcd"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 	"github.com/docker/libnetwork/test/stats"
@@ -90,7 +90,7 @@ func (m *measured) start(b *testing.B) {
 		m.started++
 		fixture.Must[*engine.Container](b)(m.engine.AddContainer(b.Context(), fmt.Sprint("c", m.started), engine.WithNetwork(m.network), engine.Publish(fmt.Sprint(9000+m.started, ":80"))))
 	}
-	kerneltest.WaitIdle(b, m.engine.Inside())
+	kerneltest.WaitIdle(b, m.engine)
 }
 
 // cpuTime returns the CPU time of this process while it does some work. That includes the kernel's handling of the packets, which

@@ -12,12 +12,12 @@ import (
 
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/config"
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/diag/doctor"
 	"github.com/docker/libnetwork/internal/diag/why"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 	"github.com/docker/libnetwork/test/storeserver"
@@ -28,7 +28,7 @@ import (
 type twoHosts struct {
 	*fixture.Hosts
 	controllers [2]libnetwork.NetworkController
-	engines     [2]engine.Inside
+	engines     [2]*engine.Engine
 	outside     string
 	shop        *engine.Network
 	encrypted   string
@@ -61,8 +61,8 @@ func newTwoHostsEncrypting(t *testing.T, script, encrypted string, options ...en
 	for i, backend := range []string{"nftables", "iptables"} {
 		s.shell(i, script)
 		s.controllers[i] = s.Open(i, config.OptionDiscoveryAddress(addresses[i]), config.OptionFirewallBackend(backend))
-		s.engines[i] = s.controllers[i].(interface{ Inside() engine.Inside }).Inside()
-		doctor.AnswerHosts(diag.Options{Engine: s.engines[i].Engine})
+		s.engines[i] = s.controllers[i].(interface{ Engine() *engine.Engine }).Engine()
+		doctor.AnswerHosts(diag.Options{Engine: s.engines[i]})
 	}
 	s.shop = s.overlay("shop", append(options, oneInterface(), engine.WithIPv6())...)
 	kerneltest.Serve(t, s.outside, "outside", 80)
@@ -100,7 +100,7 @@ func (s *twoHosts) gateway(family int) netip.Addr { return s.shop.HostAddresses(
 
 func (s *twoHosts) why(host int, from string, to netip.Addr, port int) httpapi.Explanation {
 	s.T.Helper()
-	return fixture.Must[httpapi.Explanation](s.T)(why.Explain(s.T.Context(), diag.Options{Engine: s.engines[host].Engine}, from, to.String(), port, "tcp"))
+	return fixture.Must[httpapi.Explanation](s.T)(why.Explain(s.T.Context(), diag.Options{Engine: s.engines[host]}, from, to.String(), port, "tcp"))
 }
 
 // wantAnswer tries new connections, since the other host may not have the port yet.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/config"
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/nokernel"
 	"github.com/docker/libnetwork/internal/legacy/substitute"

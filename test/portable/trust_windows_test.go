@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 func TestPluginFilesOfOthersAreRefused(t *testing.T) {

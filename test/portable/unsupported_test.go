@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/cluster"
 	"github.com/docker/libnetwork/config"
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/datastore/memory"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/types"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/test/rig"
 )
@@ -30,7 +30,7 @@ func TestLeavingClosesRestrictedContainers(t *testing.T) {
 			container := labelled(h, n, app, app)
 			ep, err := h.CreateEndpoint(ctx, engine.Endpoint{Name: app, NetworkID: local.ID})
 			must(c, err)
-			must(c, h.Inside().Join(ctx, engine.Attachment{Endpoint: ep, Sandbox: container.Sandbox}))
+			must(c, h.Engine.Join(ctx, engine.Attachment{Endpoint: ep, Sandbox: container.Sandbox}))
 			must(c, h.EditContainer(ctx, container.Sandbox, func(sb *engine.Sandbox, _ []*engine.Endpoint) {
 				sb.PortBindings = []engine.PortBinding{{Protocol: 6, Port: 80, HostIP: netip.IPv4Unspecified(), HostPort: uint16(9000 + i)}}
 			}))

@@ -10,16 +10,16 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // Host is one host of a cluster. Its disk outlives a power cut, and its kernel a restart of the daemon.
 type Host struct {
-	// Inside is the engine of the last Start.
-	inside
+	// Engine is the engine of the last Start.
+	*engine.Engine
 	Uplink Uplink
 	// Name is the host name. Empty means the real machine's. Set it before Start.
 	Name string
@@ -45,8 +45,6 @@ type Host struct {
 	// daemon is nil except in RunDaemons.
 	daemon *daemon
 }
-
-type inside = engine.Inside
 
 // String returns the host's name in traces, such as "h1".
 func (h *Host) String() string { return fmt.Sprint("h", h.number) }
@@ -116,7 +114,7 @@ func (h *Host) openEngine(addCluster func(*engine.Config) error) (*engine.Engine
 	}
 	e, err := engine.Open(h.cluster.T.Context(), config)
 	if err == nil {
-		h.inside, h.process = e.Inside(), p
+		h.Engine, h.process = e, p
 	}
 	return e, err
 }
@@ -206,7 +204,7 @@ func (h *Host) Attach(ctx context.Context, n *engine.Network, draft engine.Endpo
 		return nil, err
 	}
 	draft.NetworkID = n.ID
-	sb, ep, err := h.inside.Attach(ctx, engine.Sandbox{ContainerID: draft.Name, Namespace: engine.Namespace{Kind: engine.Given, Path: path}}, draft)
+	sb, ep, err := h.Engine.Attach(ctx, engine.Sandbox{ContainerID: draft.Name, Namespace: engine.Namespace{Kind: engine.Given, Path: path}}, draft)
 	if err != nil {
 		return nil, errors.Join(err, h.DeleteNamespace(context.WithoutCancel(ctx), path))
 	}

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/test/rig"
 )
 
@@ -29,7 +29,7 @@ func (s *holdSite) compose(h *rig.Host, n *engine.Network, project, service stri
 func (s *holdSite) connect(c *rig.Container, n *engine.Network) {
 	ep, err := c.Host.CreateEndpoint(s.T.Context(), engine.Endpoint{Name: c.Endpoint.Name, NetworkID: n.ID})
 	must(s.Cluster, err)
-	must(s.Cluster, c.Host.Inside().Join(s.T.Context(), engine.Attachment{Endpoint: ep, Sandbox: c.Sandbox}))
+	must(s.Cluster, c.Host.Engine.Join(s.T.Context(), engine.Attachment{Endpoint: ep, Sandbox: c.Sandbox}))
 	s.Advance(time.Second)
 }
 

@@ -15,7 +15,7 @@ import (
 func announce(c *rig.Cluster, by *rig.Host, id, release string) {
 	c.T.Helper()
 
-	must(c, by.Inside().Config.Shared.Update(c.T.Context(), func(tx cnm.Tx) error {
+	must(c, by.Config.Shared.Update(c.T.Context(), func(tx cnm.Tx) error {
 		value, err := tx.Get(record.Hosts + id)
 		if err != nil {
 			return err
@@ -39,15 +39,15 @@ func TestJoinRefusesAClusterWithAnOldHost(t *testing.T) {
 		must(c, commands{one, c}.init(""))
 		must(c, two.Join(c.T.Context(), one))
 		c.Advance(time.Minute) // the heartbeats end
-		second := two.Inside().ID()
+		second := two.ID()
 
 		for _, old := range []*rig.Host{one, two} {
-			announce(c, one, old.Inside().ID(), "0.9.0")
+			announce(c, one, old.ID(), "0.9.0")
 			wantRefusal(c, "runs dnet 0.9.0, which cannot share a cluster with "+cluster.Release+"; upgrade it to "+cluster.Previous, three.Join(c.T.Context(), one))
 			wantRefusal(c, "in no cluster", commands{three, c}.leave(false))
-			announce(c, one, old.Inside().ID(), cluster.Previous)
+			announce(c, one, old.ID(), cluster.Previous)
 		}
-		if hosts, err := one.Inside().Shared.Hosts(c.T.Context()); err != nil || len(hosts) != 2 {
+		if hosts, err := one.Shared.Hosts(c.T.Context()); err != nil || len(hosts) != 2 {
 			t.Fatalf("after the refused joins, the cluster has %v, %v", hosts, err)
 		}
 

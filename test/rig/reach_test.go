@@ -23,8 +23,8 @@ func TestHostsAsked(t *testing.T) {
 		for _, h := range hosts {
 			doctor.AnswerHosts(diag.Options{Engine: h.Engine})
 		}
-		store.Handle(hosts[1].Inside().Shared.Requests, "", func(ctx context.Context, _ string, _ struct{}) []byte { <-ctx.Done(); return nil })
-		store.Handle(hosts[2].Inside().Shared.Requests, "", func(context.Context, string, struct{}) []byte { return make([]byte, 1<<19) })
+		store.Handle(hosts[1].Shared.Requests, "", func(ctx context.Context, _ string, _ struct{}) []byte { <-ctx.Done(); return nil })
+		store.Handle(hosts[2].Shared.Requests, "", func(context.Context, string, struct{}) []byte { return make([]byte, 1<<19) })
 		ask := func() (time.Duration, httpapi.ClusterReach) {
 			c.T.Helper()
 			there, err := hosts[0].Cluster().Hosts(c.T.Context())

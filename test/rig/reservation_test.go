@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/test/rig"
 )
 
@@ -92,7 +92,7 @@ func TestIdleServiceBlocksNothing(t *testing.T) {
 		client := s.here.MustAttach(front, engine.Endpoint{Name: "client"})
 		second, err := s.here.CreateEndpoint(ctx, engine.Endpoint{Name: "client", NetworkID: s.shop.ID})
 		must(s.Cluster, err)
-		must(s.Cluster, s.here.Inside().Join(ctx, engine.Attachment{Endpoint: second, Sandbox: client.Sandbox}))
+		must(s.Cluster, s.here.Engine.Join(ctx, engine.Attachment{Endpoint: second, Sandbox: client.Sandbox}))
 		s.wantAnswer("beside a reservation on its first network", client, "web", addressOf(web))
 
 		if err := s.there.DeleteNetwork(ctx, front); !errors.Is(err, cnm.Forbidden) || len(lookup(client, "web.front")) != 1 {

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/test/rig"
 )
 
@@ -58,7 +58,7 @@ func joinEndpoint(c *rig.Cluster, h *rig.Host, n *engine.Network, ep *engine.End
 	must(c, err)
 	sb, err := h.CreateSandbox(c.T.Context(), engine.Sandbox{ContainerID: ep.Name, Namespace: engine.Namespace{Kind: engine.Given, Path: path}})
 	must(c, err)
-	must(c, h.Inside().Join(c.T.Context(), engine.Attachment{Endpoint: ep, Sandbox: sb}))
+	must(c, h.Engine.Join(c.T.Context(), engine.Attachment{Endpoint: ep, Sandbox: sb}))
 	return &rig.Container{Host: h, Network: n, Sandbox: sb, Endpoint: h.View().Endpoint(ep.ID)}
 }
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 // This file checks floating addresses. It reads the candidates from the store, and the holders from the kernels.
@@ -57,7 +57,7 @@ func (s *simulation) createFloating(h *host, n *engine.Network, e event) {
 		s.fail(engine.PublishFloating(netip.AddrPortFrom(s.routed.address, e.floating.at.Port()).String() + ":80")(&draft))
 	}
 	start := time.Now()
-	s.begin(h, e.kind, func(d engine.Inside) error { _, err := d.CreateEndpoint(s.ctx, draft); return err }, func(err error) {
+	s.begin(h, e.kind, func(d *engine.Engine) error { _, err := d.CreateEndpoint(s.ctx, draft); return err }, func(err error) {
 		if errors.Is(err, engine.Unsupported) && s.undisturbed(h, start) {
 			s.fail(fmt.Errorf("a floating address is refused: %w", err))
 		}

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -131,7 +131,7 @@ func (s *simulation) leave(h *host) {
 	s.containers = slices.DeleteFunc(s.containers, func(c *container) bool { return c.host == h })
 	s.departed = append(s.departed, restricted...)
 	h.Uplink.Revoke()
-	s.begin(h, leaveCluster, func(d engine.Inside) error { return d.Cluster().Leave(s.ctx) }, func(err error) {
+	s.begin(h, leaveCluster, func(d *engine.Engine) error { return d.Cluster().Leave(s.ctx) }, func(err error) {
 		if err == nil && h.Running() {
 			h.Stop()
 			h.Configure = func(config *engine.Config) { config.Shared = nil }

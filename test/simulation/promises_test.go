@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -45,7 +45,7 @@ func (s *simulation) createPolicy(h *host, n *engine.Network, e event) {
 	s.fail(err)
 
 	var confirmed *engine.Policy
-	s.begin(h, e.kind, func(d engine.Inside) error {
+	s.begin(h, e.kind, func(d *engine.Engine) error {
 		if err := d.CreatePolicy(s.ctx, n, draft); err != nil {
 			return err
 		}

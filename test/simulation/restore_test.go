@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 // restores tracks the one limit that the checks allow for. A restored store forgets who has claimed and released an address since the

@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 // This file plays Docker's containers, whose names and labels the daemon learns only after they have their addresses.
@@ -96,7 +96,7 @@ func (s *simulation) report(c *container) {
 		}
 	}
 
-	s.begin(c.host, "report on a container", func(d engine.Inside) error {
+	s.begin(c.host, "report on a container", func(d *engine.Engine) error {
 		return d.EditContainer(s.ctx, c.attached.Sandbox, func(sb *engine.Sandbox, _ []*engine.Endpoint) {
 			sb.Runtime = cnm.Runtime{ID: fmt.Sprint("id-", c.id), Name: c.name}
 		})

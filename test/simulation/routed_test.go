@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/test/rig"
 )
 

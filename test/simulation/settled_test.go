@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/test/rig"
 )
@@ -133,7 +133,7 @@ func (s *simulation) deleteSharedVIP(h *host) {
 		}
 		if n := h.View().Network(e.NetworkID); n != nil && !e.Implied && slices.ContainsFunc(services, shares) {
 			s.Logf("EVENT %s: delete service %s, which shares its VIP", h, e.Name)
-			s.begin(h, deleteService, func(d engine.Inside) error { return s.deleteService(d, n, e.Name) }, nil)
+			s.begin(h, deleteService, func(d *engine.Engine) error { return s.deleteService(d, n, e.Name) }, nil)
 			return
 		}
 	}
@@ -148,7 +148,7 @@ func (s *simulation) vacate(h *host, n *engine.Network) {
 	}
 	for _, ep := range h.View().EndpointsOf(n.ID) {
 		if ep.Balanced && !ep.Implied {
-			s.begin(h, deleteService, func(d engine.Inside) error { return d.DeleteEndpoint(s.ctx, ep, false) }, nil)
+			s.begin(h, deleteService, func(d *engine.Engine) error { return d.DeleteEndpoint(s.ctx, ep, false) }, nil)
 		}
 	}
 }

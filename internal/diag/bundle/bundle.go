@@ -19,10 +19,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/diag/doctor"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
@@ -42,7 +42,7 @@ const (
 func Dump(ctx context.Context, o diag.Options, to io.Writer) error {
 	zip := gzip.NewWriter(to)
 	b := &bundle{options: o, archive: tar.NewWriter(zip), now: time.Now()}
-	b.records = o.Engine.Inside().Records()
+	b.records = o.Engine.Records()
 	b.controller(ctx)
 	b.machine(ctx)
 	b.containers(ctx)
@@ -149,7 +149,7 @@ func (b *bundle) events(ctx context.Context) []engine.Event {
 
 // machine adds the host's network and system state.
 func (b *bundle) machine(ctx context.Context) {
-	host := b.options.Engine.Inside().Config.HostNamespace
+	host := b.options.Engine.Config.HostNamespace
 	report, err := b.options.Survey(ctx, b.records, nil)
 	if err != nil {
 		b.problem("host", err)
@@ -213,7 +213,7 @@ func (b *bundle) containers(ctx context.Context) {
 		b.text(at+"network.txt", spaceText(space), err)
 		sockets, err := survey.Sockets(ctx, rec.Namespace.Path)
 		b.json(at+"sockets.json", sockets, err)
-		e := b.options.Engine.Inside()
+		e := b.options.Engine
 		traffic, err := e.InterfaceStatistics(ctx, rec.ID)
 		b.json(at+"statistics.json", map[string]any{"interfaces": traffic, "resolver": e.ResolverStatistics(rec.ID)}, err)
 		for name, path := range map[string]string{"hosts": rec.HostsPath, "resolv.conf": rec.ResolvConfPath} {

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 // State returns an engine's records and statistics, to be encoded as JSON.
@@ -12,7 +12,7 @@ func State(e *engine.Engine) any {
 	return struct {
 		Records    engine.Records    `json:"records"`
 		Statistics engine.Statistics `json:"statistics"`
-	}{e.Inside().Records(), e.Statistics()}
+	}{e.Records(), e.Statistics()}
 }
 
 // concealSettings converts settings to generic JSON values, and hides each setting whose name suggests a secret.

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/test/fixture"
@@ -23,7 +23,7 @@ type Machine struct {
 	Namespace string
 	DataDir   string
 	RunDir    string
-	Engine    engine.Inside
+	Engine    *engine.Engine
 }
 
 // NewMachine opens an engine in the given network namespace.
@@ -45,14 +45,14 @@ func (m *Machine) Open(t testing.TB, config engine.Config) {
 	config.HostNamespace = m.Namespace
 	config.DataDir = m.DataDir
 	config.ExecRoot = m.RunDir
-	m.Engine = fixture.Must[*engine.Engine](t)(engine.Open(t.Context(), config)).Inside()
+	m.Engine = fixture.Must[*engine.Engine](t)(engine.Open(t.Context(), config))
 	t.Cleanup(m.Engine.Close)
 }
 
 // Options returns the options for diagnosing the machine.
 func (m *Machine) Options() diag.Options {
 	return diag.Options{
-		Engine: m.Engine.Engine, Version: "test", ResolvConf: filepath.Join(m.RunDir, "resolv.conf"),
+		Engine: m.Engine, Version: "test", ResolvConf: filepath.Join(m.RunDir, "resolv.conf"),
 		Settings: struct{ DataDir, HostNamespace string }{m.DataDir, m.Namespace},
 	}
 }

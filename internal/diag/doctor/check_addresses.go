@@ -7,9 +7,9 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
@@ -20,7 +20,7 @@ const nearlyFull = 80
 
 // checkAddresses reports the networks that have no address left for another container, or soon will, and the IP and MAC
 // addresses that several containers have.
-func (*examination) checkAddresses(ctx context.Context, e engine.Inside) (out []complaint) {
+func (*examination) checkAddresses(ctx context.Context, e *engine.Engine) (out []complaint) {
 	ctx, cancel := context.WithTimeout(ctx, readTime)
 	defer cancel()
 	v := e.View()

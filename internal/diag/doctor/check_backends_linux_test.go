@@ -3,10 +3,10 @@ package doctor_test
 import (
 	"testing"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag/diagtest"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/test/fixture"
 )
 

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 func (x *examination) checkConnections() []complaint {
@@ -50,9 +50,9 @@ func (x *examination) checkConnectionLimit() (out []complaint) {
 }
 
 // checkIdleTimeouts reports the namespaces in which conntrack forgets idle connections early.
-func (x *examination) checkIdleTimeouts(_ context.Context, e engine.Inside) (out []complaint) {
+func (x *examination) checkIdleTimeouts(_ context.Context, e *engine.Engine) (out []complaint) {
 	const hasty = 5 * time.Minute // less than tuned routers use
-	for _, found := range diag.ShortTimeouts(e.Engine, x.Records.Sandboxes...) {
+	for _, found := range diag.ShortTimeouts(e, x.Records.Sandboxes...) {
 		say := inform
 		if found.Timeout < hasty {
 			say = warn

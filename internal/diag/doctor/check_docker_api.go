@@ -7,13 +7,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 // checkDockerAPI reports the containers that the read-only Docker API leaves out, and the containers whose mount of that API's socket is
 // stale.
-func (x *examination) checkDockerAPI(_ context.Context, e engine.Inside) (out []complaint) {
+func (x *examination) checkDockerAPI(_ context.Context, e *engine.Engine) (out []complaint) {
 	if x.options.Unlisted == nil {
 		return nil
 	}

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -17,7 +17,7 @@ import (
 // This file finds the rules of a host's firewall that work for Docker's bridges, but not for dnet's networks.
 
 // bypassedFirewalls names the published ports that a host firewall seems to close.
-func (x *examination) bypassedFirewalls(ctx context.Context, e engine.Inside) []complaint {
+func (x *examination) bypassedFirewalls(ctx context.Context, e *engine.Engine) []complaint {
 	return append(x.bypassedUFW(ctx, e), x.bypassedInputRules(x.portsOfServicesAndDocker(e))...)
 }
 
@@ -57,7 +57,7 @@ func (x *examination) bypassedInputRules(published []cnm.PortBinding) (out []com
 }
 
 // portsOfServicesAndDocker returns the host ports that dnet publishes for services and for Docker's containers.
-func (x *examination) portsOfServicesAndDocker(e engine.Inside) (ports []cnm.PortBinding) {
+func (x *examination) portsOfServicesAndDocker(e *engine.Engine) (ports []cnm.PortBinding) {
 	for _, n := range x.Records.Networks {
 		for _, bindings := range e.DeclaredPorts(n.ID) {
 			ports = append(ports, bindings...)

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/release"
@@ -176,7 +176,7 @@ func (x *examination) checkOtherFirewalls() []complaint {
 }
 
 // bypassedUFW names the published ports that ufw seems to close. Their packets are forwarded, so they miss its input chain.
-func (x *examination) bypassedUFW(_ context.Context, e engine.Inside) []complaint {
+func (x *examination) bypassedUFW(_ context.Context, e *engine.Engine) []complaint {
 	var published []cnm.PortBinding
 	for _, sb := range x.Records.Sandboxes {
 		published = append(published, x.PublishedBy(sb)...)

@@ -5,9 +5,9 @@ import (
 	"os/exec"
 	"slices"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 // checkFloating reports which host holds each floating address, or why none does, and any fault that keeps clients from reaching the

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel"
 )
 
-func (*examination) checkFlowCache(_ context.Context, e engine.Inside) []complaint {
+func (*examination) checkFlowCache(_ context.Context, e *engine.Engine) []complaint {
 	return flowCacheComplaints(e.FlowCache(), e.Config.FlowCache)
 }
 

@@ -5,16 +5,16 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // checkListeners reports containers whose TCP servers listen only on loopback, where no client from outside the container reaches
 // them. That is a warning for a port that the container offers to others, and a note if the container has no other listener.
-func (x *examination) checkListeners(ctx context.Context, e engine.Inside) (out []complaint) {
+func (x *examination) checkListeners(ctx context.Context, e *engine.Engine) (out []complaint) {
 	services := servedPorts(e)
 	for _, sb := range x.Records.Sandboxes {
 		if sb.Access.Kind != "" || sb.Namespace.Kind == cnm.HostNamespace || len(x.Members[sb.ID]) == 0 {
@@ -68,7 +68,7 @@ func (x *examination) unheardPorts(sb *cnm.Sandbox, sockets []survey.Port) []com
 }
 
 // servedPorts returns the TCP ports to which published services forward, by the backend's endpoint ID.
-func servedPorts(e engine.Inside) map[string][]uint16 {
+func servedPorts(e *engine.Engine) map[string][]uint16 {
 	v := e.View()
 	out := make(map[string][]uint16)
 	for _, n := range v.Networks() {

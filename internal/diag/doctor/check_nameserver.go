@@ -9,19 +9,19 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/dns/resolvconf"
 	"github.com/docker/libnetwork/internal/dns/resolver"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
 // detainedContainers returns a finding for each container whose own firewall or VPN blocks DNS queries. The host does
 // not forward such a container's queries. The finding is a warning if any of the container's queries has failed.
 // Otherwise it is only informational, because a container with a VPN often has its own resolver.
-func (x *examination) detainedContainers(ctx context.Context, e engine.Inside) (out []complaint) {
+func (x *examination) detainedContainers(ctx context.Context, e *engine.Engine) (out []complaint) {
 	for _, sb := range x.Records.Sandboxes {
 		detention, say := e.Naming.Detention(ctx, sb.ID), inform
 		if detention == resolver.NotDetained {
@@ -67,7 +67,7 @@ func (x *examination) checkNameServerExists() []complaint {
 }
 
 // checkResolvConf sends a test query to each of the host's name servers, from the host's own network namespace.
-func (x *examination) checkResolvConf(ctx context.Context, e engine.Inside) (out []complaint) {
+func (x *examination) checkResolvConf(ctx context.Context, e *engine.Engine) (out []complaint) {
 	servers, err := x.options.NameServers()
 	if err != nil {
 		return []complaint{unchecked("%v", err)}
@@ -101,7 +101,7 @@ func (x *examination) checkResolvConf(ctx context.Context, e engine.Inside) (out
 }
 
 // whySilent explains why a name server has not answered the host's test query.
-func (x *examination) whySilent(e engine.Inside, q diag.Query) diag.Obstacle {
+func (x *examination) whySilent(e *engine.Engine, q diag.Query) diag.Obstacle {
 	const fix = "start that server, or replace it in the host's DNS settings"
 	server := q.To.Addr().WithZone("")
 	if way, err := survey.RouteOf(e.HostNamespace(), "", netip.Addr{}, server); err == nil && way.Link == "" && !x.hasDefaultRoute() {
@@ -122,7 +122,7 @@ func (x *examination) whySilent(e engine.Inside, q diag.Query) diag.Obstacle {
 }
 
 // checkChosenServers reports the first container that cannot reach its configured name servers because the host blocks the queries.
-func (x *examination) checkChosenServers(ctx context.Context, e engine.Inside) []complaint {
+func (x *examination) checkChosenServers(ctx context.Context, e *engine.Engine) []complaint {
 	for _, sb := range x.Records.Sandboxes {
 		if found := why.BlockedServers(ctx, x.Scene, x.options, sb, x.ChosenServers(e, sb)); found.What != "" {
 			return []complaint{warn(found.Fix, "container %q: %s", sb.Called(), found.What)}

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
@@ -17,7 +17,7 @@ const defaultNeighbors = 1024
 func remoteEndpoints(e *engine.Engine) map[string]int {
 	out := make(map[string]int)
 	for _, n := range e.View().Networks() {
-		for _, place := range e.Inside().Elsewhere(n.ID) {
+		for _, place := range e.Elsewhere(n.ID) {
 			if !place.Service {
 				out[n.ID]++
 			}

@@ -10,10 +10,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
@@ -322,7 +322,7 @@ func (x *examination) checkDockerMark() []complaint {
 }
 
 // shadowedPorts reports the published ports of containers that another program's NAT rule takes first.
-func (x *examination) shadowedPorts(context.Context, engine.Inside) (out []complaint) {
+func (x *examination) shadowedPorts(context.Context, *engine.Engine) (out []complaint) {
 	uplink := x.DefaultLink(false)
 	for _, c := range x.Machine.Chains {
 		if !c.NAT || c.Hook != "prerouting" || c.Priority >= diag.DNATPriority || diag.IsOurChain(c) || c.Family == "ip6" {

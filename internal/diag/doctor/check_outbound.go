@@ -7,11 +7,11 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/diag/why"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
@@ -52,7 +52,7 @@ func (x *examination) sampleExits(to netip.Addr) (out [][]*cnm.Sandbox) {
 }
 
 // checkOutbound tests the host's gateway, and queries the host's name server from containers.
-func (x *examination) checkOutbound(ctx context.Context, e engine.Inside) (out []complaint) {
+func (x *examination) checkOutbound(ctx context.Context, e *engine.Engine) (out []complaint) {
 	server := diag.FirstAnswering(ctx, e, x.OutsideServers(x.options))
 	exits := x.sampleExits(cmp.Or(server, diag.Anywhere()))
 	if len(exits) == 0 {

@@ -6,17 +6,17 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // unservedIPv6 reports the published services that serve IPv4 clients but no IPv6 clients. It names one affected port of
 // each service.
-func (x *examination) unservedIPv6(e engine.Inside) (out []complaint) {
+func (x *examination) unservedIPv6(e *engine.Engine) (out []complaint) {
 	for _, n := range x.Records.Networks {
 		published := e.DeclaredPorts(n.ID)
 		for _, service := range slices.Sorted(maps.Keys(published)) {
@@ -43,7 +43,7 @@ func (x *examination) hasGlobalIPv6() bool {
 }
 
 // checkIPv6Port reports a service's published port if it has ready backends for IPv4 clients, but none for IPv6.
-func (x *examination) checkIPv6Port(e engine.Inside, n *cnm.Network, service string, b cnm.PortBinding) []complaint {
+func (x *examination) checkIPv6Port(e *engine.Engine, n *cnm.Network, service string, b cnm.PortBinding) []complaint {
 	const ipv4, ipv6 = false, true
 	protocol := netstate.Protocol(b.Protocol)
 

@@ -8,13 +8,13 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/process"
 )
 
 // checkRelease reports an upgrade that has not taken effect, as when the daemon still runs the old binary. The dnet CLI checks its own
 // version, and adds the result to this check.
-func (x *examination) checkRelease(context.Context, engine.Inside) (out []complaint) {
+func (x *examination) checkRelease(context.Context, *engine.Engine) (out []complaint) {
 	const restart = "restart the daemon: systemctl daemon-reload && systemctl restart dnet.service"
 	program := x.options.Program
 	if program == "" {

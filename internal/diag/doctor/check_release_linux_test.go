@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/diag"
 )
 
@@ -19,7 +18,7 @@ func TestReplacedDaemonIsReported(t *testing.T) {
 	}
 	for program, want := range map[string]bool{own: false, "/bin/sh": true, own + ".gone": true} {
 		x := examination{options: diag.Options{Program: program}}
-		found := x.checkRelease(t.Context(), engine.Inside{})
+		found := x.checkRelease(t.Context(), nil)
 		if slices.ContainsFunc(found, func(c complaint) bool { return strings.Contains(c.message, program) }) != want {
 			t.Errorf("%s: %+v", program, found)
 		}

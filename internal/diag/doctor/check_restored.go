@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
@@ -19,7 +19,7 @@ import (
 const readTime = 2 * time.Second
 
 // replacedNetworks reports the restored networks that were deleted in favour of a newer network which still exists.
-func replacedNetworks(ctx context.Context, e engine.Inside) (out []complaint) {
+func replacedNetworks(ctx context.Context, e *engine.Engine) (out []complaint) {
 	if e.Shared == nil || !e.Shared.Synced() || e.Shared.Failing() || e.Shared.Restricted(e.ID()) {
 		return nil
 	}
@@ -39,7 +39,7 @@ func replacedNetworks(ctx context.Context, e engine.Inside) (out []complaint) {
 
 // unpublishedPolicies reports the policy changes that this host still enforces, although a recovery has rolled them
 // back in the cluster store. An administrator host soon publishes them again, so the finding persists only on a worker.
-func unpublishedPolicies(ctx context.Context, e engine.Inside) []complaint {
+func unpublishedPolicies(ctx context.Context, e *engine.Engine) []complaint {
 	if e.Shared == nil || e.Shared.Failing() {
 		return nil // there is no cluster store to compare with, or it does not answer
 	}

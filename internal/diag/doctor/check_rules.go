@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -17,13 +17,13 @@ import (
 // between hosts: the WireGuard tunnel, and the two tunnels for published services.
 const fixRoutingRules = "ip -6 rule add pref 100 to fd48:abaf:7430::/44 lookup main; ip rule add pref 100 to 247.88.0.0/15 lookup main"
 
-func (x *examination) checkRoutingRules(ctx context.Context, e engine.Inside) []complaint {
+func (x *examination) checkRoutingRules(ctx context.Context, e *engine.Engine) []complaint {
 	return slices.Concat(x.divertedHosts(e), x.divertedTunnel(e), x.divertedContainers(ctx, e))
 }
 
 // divertedHosts returns a finding if a routing rule takes the subnet that this host shares with a host that is down. That host
 // then only seems to be off, and so may the etcd members.
-func (x *examination) divertedHosts(e engine.Inside) []complaint {
+func (x *examination) divertedHosts(e *engine.Engine) []complaint {
 	for _, p := range diag.ClusterStateOf(e).Peers {
 		if !p.Down() || !p.Address.IsValid() {
 			continue
@@ -37,7 +37,7 @@ func (x *examination) divertedHosts(e engine.Inside) []complaint {
 
 // divertedTunnel returns a finding if a routing rule, such as a VPN's, diverts packets from the encrypted tunnel to
 // another link.
-func (x *examination) divertedTunnel(e engine.Inside) []complaint {
+func (x *examination) divertedTunnel(e *engine.Engine) []complaint {
 	tunnel := netstate.EncryptedHosts()
 	if !slices.ContainsFunc(x.Machine.Host.Routes, func(r survey.Route) bool { return r.Destination == tunnel && r.Link != "lo" }) {
 		return nil
@@ -50,7 +50,7 @@ func (x *examination) divertedTunnel(e engine.Inside) []complaint {
 }
 
 // divertedContainers returns a finding for each bridge whose containers the host routes elsewhere.
-func (x *examination) divertedContainers(ctx context.Context, e engine.Inside) (out []complaint) {
+func (x *examination) divertedContainers(ctx context.Context, e *engine.Engine) (out []complaint) {
 	var addresses []netip.Addr
 	for _, sb := range x.Records.Sandboxes {
 		addresses = append(addresses, sb.Runtime.Uplink.Addresses()...)

@@ -6,16 +6,16 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/ifname"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-func (x *examination) checkRuntimes(ctx context.Context, e engine.Inside) []complaint {
-	return slices.Concat(runtimeComplaints(e.Engine), x.checkGatewayIPv6(), x.checkProxiedClients(e.View()),
+func (x *examination) checkRuntimes(ctx context.Context, e *engine.Engine) []complaint {
+	return slices.Concat(runtimeComplaints(e), x.checkGatewayIPv6(), x.checkProxiedClients(e.View()),
 		x.checkDNSAddress(e.Naming.OutsideError()), checkLostInterfaces(ctx, e.View()), strayComplaints(ctx, x.options))
 }
 
@@ -66,7 +66,7 @@ func runtimeComplaints(e *engine.Engine) (out []complaint) {
 // all services, by network ID and name.
 func dockerComplaints(e *engine.Engine, sb *cnm.Sandbox, name string, services map[[2]string]bool) (out []complaint) {
 	v := e.View()
-	ahead := e.Inside().Naming.Resolve(sb.ID, "").Serving // true if our DNS server gets the container's queries before Docker's does
+	ahead := e.Naming.Resolve(sb.ID, "").Serving // true if our DNS server gets the container's queries before Docker's does
 	for _, ep := range v.Members(sb.ID) {
 		n := v.Network(ep.NetworkID)
 		if n == nil {
@@ -76,7 +76,7 @@ func dockerComplaints(e *engine.Engine, sb *cnm.Sandbox, name string, services m
 			out = append(out, warn("connect it to a network that is not internal, too, or use addresses",
 				"container %q: has no route from internal network %q to the daemon's DNS server, so it resolves only this host's Docker containers", name, n.Name))
 		}
-		if !ahead && sb.Runtime.Namespace != "" && !n.Internal && n.TunnelID != 0 && !e.Inside().Config.DNS.IsValid() && cnm.RemotesOf(v, n.ID).Len() > 0 {
+		if !ahead && sb.Runtime.Namespace != "" && !n.Internal && n.TunnelID != 0 && !e.Config.DNS.IsValid() && cnm.RemotesOf(v, n.ID).Len() > 0 {
 			out = append(out, warn(diag.DockerDNSFix, "container %q: cannot resolve the names of other hosts on network %q, because Docker before 28 does not ask dnet", name, n.Name))
 		}
 		for _, alias := range ep.MyAliases {
@@ -91,8 +91,8 @@ func dockerComplaints(e *engine.Engine, sb *cnm.Sandbox, name string, services m
 
 // bypassedHostDNS reports a container of a Docker before 28 that uses its own DNS server instead of the daemon's.
 func bypassedHostDNS(e *engine.Engine, sb *cnm.Sandbox, name string) []complaint {
-	v, ours := e.View(), e.Inside().Config.DNS
-	if !ours.IsValid() || e.Inside().Naming.Resolve(sb.ID, "").Serving {
+	v, ours := e.View(), e.Config.DNS
+	if !ours.IsValid() || e.Naming.Resolve(sb.ID, "").Serving {
 		return nil
 	}
 	for _, ep := range v.Members(sb.ID) {

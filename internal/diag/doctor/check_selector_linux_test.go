@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/diag/diagtest"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/test/fixture"
 )
 

@@ -5,14 +5,14 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // droppedSources reports addresses on containers' interfaces whose packets are dropped by the anti-spoofing source
 // check.
-func (x *examination) droppedSources(ctx context.Context, e engine.Inside) (out []complaint) {
+func (x *examination) droppedSources(ctx context.Context, e *engine.Engine) (out []complaint) {
 	allowed := make(map[string][]netip.Addr) // allowed source addresses, by the name of the veth pair's host end
 	for _, intent := range x.Intents {
 		if intent.Kind == netstate.Sender {

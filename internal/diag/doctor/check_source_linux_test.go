@@ -3,9 +3,9 @@ package doctor_test
 import (
 	"testing"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/diag/diagtest"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 func TestDoctorExplainsDroppedSources(t *testing.T) {

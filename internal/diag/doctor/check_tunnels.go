@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/diag/why"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
@@ -26,7 +26,7 @@ func unpingedNetworks(e *engine.Engine, tests []diag.PingTest) (out []string) {
 	for _, n := range v.Networks() {
 		here := slices.ContainsFunc(v.EndpointsOf(n.ID), func(ep *cnm.Endpoint) bool { return ep.SandboxID != "" })
 		missed := func(p *cluster.RemoteEndpoint) bool { return p.Host.IsValid() && !covered[[2]string{n.ID, p.Node}] }
-		if here && n.TunnelID != 0 && !n.Ingress && slices.ContainsFunc(e.Inside().Elsewhere(n.ID), missed) {
+		if here && n.TunnelID != 0 && !n.Ingress && slices.ContainsFunc(e.Elsewhere(n.ID), missed) {
 			out = append(out, n.Name)
 		}
 	}
@@ -82,7 +82,7 @@ func (x *examination) explainLostPings(ctx context.Context) {
 	for i, c := range x.pingTests {
 		if c.Trip == 0 && c.Err == nil {
 			x.pingTests[i].Cause = cmp.Or(why.BlockedPing(ctx, x.Scene, x.options, c.Sender, c.Asked[0]),
-				x.CheckTunnelEnd(x.options.Engine.Inside(), c.Node, c.Network))
+				x.CheckTunnelEnd(x.options.Engine, c.Node, c.Network))
 		}
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
@@ -21,7 +21,7 @@ import (
 const claimTime = 160 * time.Millisecond
 
 // checkOwnAddress reports another machine that answers ARP for this host's address.
-func (x *examination) checkOwnAddress(_ context.Context, e engine.Inside) []complaint {
+func (x *examination) checkOwnAddress(_ context.Context, e *engine.Engine) []complaint {
 	address := x.linkAddress()
 	host := x.Machine.Host
 	link := diag.LinkWith(host, address)

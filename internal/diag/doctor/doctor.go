@@ -13,12 +13,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -110,7 +110,7 @@ func (c complaint) runnable() complaint {
 // firewalls with an empty datagram. It returns an error only if the host cannot be examined at all.
 func Doctor(ctx context.Context, o diag.Options) ([]httpapi.Finding, error) {
 	const op = "examine the host"
-	e := o.Engine.Inside()
+	e := o.Engine
 	x := &examination{options: o, skipped: make(map[string]error), dataDir: e.Config.DataDir, instance: engine.ShortID(e.ID()), defaultNetwork: o.DefaultNetwork}
 
 	x.diskErr = o.SharedDisk().Test(ctx, x.dataDir, diag.DiskTime)
@@ -175,17 +175,17 @@ func (x *examination) diskOnly() []httpapi.Finding {
 }
 
 // readEngine collects the engine's state.
-func (x *examination) readEngine(ctx context.Context, e engine.Inside) {
+func (x *examination) readEngine(ctx context.Context, e *engine.Engine) {
 	x.ingress, x.portConflicts, x.handsOver, x.floating = e.IngressTrouble(), e.PortConflicts(), e.HandsOver(), e.FloatingAddresses()
 	x.routed = routedComplaints(e.Config.RoutedAddresses, x.floating)
-	x.remoteEndpoints, x.connectionUse = remoteEndpoints(e.Engine), diag.ConnectionUseOf(ctx, e)
+	x.remoteEndpoints, x.connectionUse = remoteEndpoints(e), diag.ConnectionUseOf(ctx, e)
 	x.dnsAddress, x.losses, x.storePath = e.Config.DNS.Unmap(), e.Losses(), e.Config.StorePath
 }
 
 // sendProbes runs the measurements that send packets, and stores their results in x. They run concurrently, because
 // each one times out if a host is dead.
 func (x *examination) sendProbes(ctx context.Context, o diag.Options) {
-	e := o.Engine.Inside()
+	e := o.Engine
 	x.pingTests = diag.PingTests(o.Engine)
 	x.pingTests = x.pingTests[:min(len(x.pingTests), diag.MaxPingTests)]
 	x.unpinged = unpingedNetworks(o.Engine, x.pingTests)
@@ -239,7 +239,7 @@ func CheckClusterPorts(ctx context.Context, o diag.Options, from []netip.Addr) (
 	}
 
 	if !x.cluster.Member { // it has no cluster address yet, so assume the source address of its route to the others
-		x.underlay.address = cmp.Or(o.Engine.Inside().Source(ctx, from[0]), x.underlay.address)
+		x.underlay.address = cmp.Or(o.Engine.Source(ctx, from[0]), x.underlay.address)
 	}
 	for _, address := range from {
 		if address.Is6() != x.underlay.address.Is6() {
@@ -258,13 +258,13 @@ func CheckClusterPorts(ctx context.Context, o diag.Options, from []netip.Addr) (
 
 // examineFirewall collects only the data that the firewall checks need.
 func examineFirewall(ctx context.Context, o diag.Options) (*examination, error) {
-	records := o.Engine.Inside().Records()
-	machine, err := survey.Take(ctx, survey.Options{HostNamespace: o.Engine.Inside().Config.HostNamespace, Bus: o.Bus, PathOnly: true, Firewalld: true})
+	records := o.Engine.Records()
+	machine, err := survey.Take(ctx, survey.Options{HostNamespace: o.Engine.Config.HostNamespace, Bus: o.Bus, PathOnly: true, Firewalld: true})
 	if err != nil {
 		return nil, cnm.Wrap("examine the host", err)
 	}
 
-	x := &examination{Scene: diag.NewScene(records, machine, o.Engine.Statistics().Firewall), dnsAddress: o.Engine.Inside().Config.DNS.Unmap()}
+	x := &examination{Scene: diag.NewScene(records, machine, o.Engine.Statistics().Firewall), dnsAddress: o.Engine.Config.DNS.Unmap()}
 	x.readClusterState(ctx, o)
 	if len(x.foreignChains("input")) > 0 { // only the check of other programs' input chains needs to know about etcd
 		x.etcd = o.Etcd(ctx)
@@ -275,7 +275,7 @@ func examineFirewall(ctx context.Context, o diag.Options) (*examination, error) 
 // readClusterState sets x.cluster and x.underlay. It also sets x.namespace, if the engine manages this process's own
 // network namespace.
 func (x *examination) readClusterState(ctx context.Context, o diag.Options) {
-	x.cluster.ClusterState = diag.ClusterStateOf(o.Engine.Inside())
+	x.cluster.ClusterState = diag.ClusterStateOf(o.Engine)
 	x.readUnderlay(ctx, o.Engine)
 	if apiconn.InNamespace(o.Engine.HostNamespace()) {
 		x.namespace = apiconn.Namespace()

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/diag/diagtest"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -45,7 +45,7 @@ func troubles() []trouble {
 		{"other-firewalls", "info", "has 1 custom rules", inHost("iptables -N DOCKER-USER; iptables -A DOCKER-USER -s 192.0.2.9 -j DROP; iptables -A DOCKER-USER -j RETURN")},
 		{"records", "warning", "sandbox", func(t *testing.T, p *diagtest.Host) {
 			t.Helper()
-			diagtest.Shell(t, p.Engine.Inside().Key(p.Sandbox), "ip link set eth0 down")
+			diagtest.Shell(t, p.Engine.Key(p.Sandbox), "ip link set eth0 down")
 		}},
 		{"records", "warning", "stray", func(t *testing.T, p *diagtest.Host) {
 			t.Helper()
@@ -54,7 +54,7 @@ func troubles() []trouble {
 		{"records", "warning", "netns", func(t *testing.T, p *diagtest.Host) {
 			t.Helper()
 			path := filepath.Join(p.RunDir, "netns", filepath.Base(p.Sandbox.Namespace.Path)[:7]+"0123456789ab")
-			diagtest.Shell(t, p.Namespace, fmt.Sprintf("touch %s; mount --bind %s %s", path, p.Engine.Inside().Key(p.Sandbox), path))
+			diagtest.Shell(t, p.Namespace, fmt.Sprintf("touch %s; mount --bind %s %s", path, p.Engine.Key(p.Sandbox), path))
 		}},
 		{"records", "warning", "sandboxes", func(t *testing.T, p *diagtest.Host) {
 			t.Helper()

@@ -13,7 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cluster/hoststate"
@@ -21,6 +20,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/diag/why"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/echo"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
@@ -72,7 +72,7 @@ type inquiry struct {
 // AnswerHosts registers the handlers for diagnostic requests from other hosts: connectivity measurements, packet traces,
 // test connections and this host's faults.
 func AnswerHosts(o diag.Options) {
-	if shared := o.Engine.Inside().Shared; shared != nil {
+	if shared := o.Engine.Shared; shared != nil {
 		store.Handle(shared.Requests, "faults", (&reporter{Options: o}).report)
 	}
 	diag.AnswerTests(o, why.Receive)
@@ -107,7 +107,7 @@ func (r *reporter) report(ctx context.Context, asker string, _ bool) faultReport
 // ownFaults runs the checks whose failure other hosts can notice. Their messages name no container or local network, since a worker
 // may ask.
 func ownFaults(ctx context.Context, o diag.Options) faultReport {
-	e := o.Engine.Inside()
+	e := o.Engine
 	// The empty Scene lets checkDisk run without a survey, which could block if the disk hangs.
 	x := &examination{options: o, Scene: diag.NewScene(engine.Records{}, &survey.Report{}, ""), dataDir: e.Config.DataDir, instance: engine.ShortID(e.ID())}
 	x.diskErr = o.SharedDisk().Test(ctx, x.dataDir, askedDiskTime)
@@ -153,7 +153,7 @@ func (h *clusterHealth) inquire(ctx context.Context, o diag.Options) map[string]
 	if !h.Member || o.Cluster == nil { // only daemons answer, and this program is none
 		return out
 	}
-	e := o.Engine.Inside()
+	e := o.Engine
 	members := o.MemberAddresses()
 	ports := make([]inquiry, len(h.Peers))
 	var group sync.WaitGroup
@@ -179,7 +179,7 @@ func (h *clusterHealth) inquire(ctx context.Context, o diag.Options) map[string]
 
 // askForFaults returns the IDs of the hosts that it has asked, and their answers. In a large cluster it asks the etcd members, the
 // hosts that are down or behind, and a sample of the others.
-func (h *clusterHealth) askForFaults(ctx context.Context, e engine.Inside, members []netip.Addr) (asked []string, answers map[string]json.RawMessage) {
+func (h *clusterHealth) askForFaults(ctx context.Context, e *engine.Engine, members []netip.Addr) (asked []string, answers map[string]json.RawMessage) {
 	var others []string
 	for _, p := range h.Peers {
 		lags := slices.ContainsFunc(h.lagging, func(l lag) bool { return l.host == p.ID })
@@ -206,7 +206,7 @@ func (h *clusterHealth) askForFaults(ctx context.Context, e engine.Inside, membe
 }
 
 // tryMemberPorts connects to the TCP ports that this host needs on an etcd member's host. Only another member needs the peer port.
-func tryMemberPorts(ctx context.Context, e engine.Inside, p agent.Peer, asMember bool) (out inquiry) {
+func tryMemberPorts(ctx context.Context, e *engine.Engine, p agent.Peer, asMember bool) (out inquiry) {
 	limited, cancel := context.WithTimeout(ctx, diag.ConnectTime)
 	defer cancel()
 	ports := []uint16{membership.JoinPort, membership.StorePort}
@@ -240,7 +240,7 @@ func tryMemberPorts(ctx context.Context, e engine.Inside, p agent.Peer, asMember
 
 // connectDespiteLoss starts further connections until one has a result, so that a few lost packets do not look like a closed
 // port. The context must have a deadline.
-func connectDespiteLoss(ctx context.Context, e engine.Inside, to netip.AddrPort) error {
+func connectDespiteLoss(ctx context.Context, e *engine.Engine, to netip.AddrPort) error {
 	const most = 10
 	var group sync.WaitGroup
 	defer group.Wait()

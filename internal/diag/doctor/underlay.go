@@ -6,9 +6,9 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -39,10 +39,10 @@ type sender struct {
 // readUnderlay sets x.underlay. It needs x.cluster.
 func (x *examination) readUnderlay(ctx context.Context, e *engine.Engine) {
 	u := &x.underlay
-	u.defaultSource = cmp.Or(e.Inside().Address(ctx), netip.IPv4Unspecified())
+	u.defaultSource = cmp.Or(e.Address(ctx), netip.IPv4Unspecified())
 	u.address = u.defaultSource
 	if x.cluster.Member {
-		u.address = cmp.Or(e.Inside().Self().Address, u.defaultSource)
+		u.address = cmp.Or(e.Self().Address, u.defaultSource)
 	}
 
 	var hostAddresses []netip.Addr
@@ -59,7 +59,7 @@ func (x *examination) readUnderlay(ctx context.Context, e *engine.Engine) {
 		return isClusterOverlay && !e.Plan(n).Encrypted
 	})
 
-	wireGuardPeers, _ := e.Inside().Access.Peers(ctx) // errors are reported as failures of the engine's background work
+	wireGuardPeers, _ := e.Access.Peers(ctx) // errors are reported as failures of the engine's background work
 	for _, p := range wireGuardPeers {
 		u.peerPorts = append(u.peerPorts, p.Port)
 	}

@@ -12,7 +12,7 @@ import (
 
 // cluster adds cluster metrics to the sample, such as whether the store has a quorum and which other hosts are up.
 func (s *sample) cluster() {
-	h := diag.ClusterStateOf(s.options.Engine.Inside())
+	h := diag.ClusterStateOf(s.options.Engine)
 	s.put(metricFailed, float64(len(h.Failures)))
 	if !h.Member {
 		return

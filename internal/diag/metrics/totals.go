@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel"
 )
 
@@ -73,7 +73,7 @@ func (s *sample) sandboxes() {
 	for _, result := range []string{"local", "cached", "forwarded", "failed", "refused", "limited", "malformed"} {
 		s.total.add("", 0, metricQueries, result)
 	}
-	e := s.options.Engine.Inside()
+	e := s.options.Engine
 	for _, sb := range s.records.Sandboxes {
 		d := e.ResolverStatistics(sb.ID)
 		waiting, connections = waiting+d.Waiting, connections+d.Connections
@@ -99,7 +99,7 @@ func (s *sample) sandboxes() {
 	}
 }
 
-func (s *sample) traffic(e engine.Inside, sb *engine.Sandbox, interfaces map[[2]string]string) {
+func (s *sample) traffic(e *engine.Engine, sb *engine.Sandbox, interfaces map[[2]string]string) {
 	// A sandbox that is being deleted, or has no namespace yet, has no counters.
 	counters, err := e.InterfaceStatistics(context.Background(), sb.ID)
 	if err != nil {

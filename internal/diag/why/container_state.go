@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/runtimes/containerstate"
 )
 
@@ -126,7 +126,7 @@ func (an annotator) findSenderNeighbor(addresses []netip.Addr) (netip.Addr, bool
 // noteStaleView adds a step to a trace that has failed, if this host has no quorum, and so knows only where the other hosts'
 // containers were before that. It replaces advice that rests on this knowledge, or on none.
 func (an annotator) noteStaleView() {
-	state := diag.ClusterStateOf(an.options.Engine.Inside())
+	state := diag.ClusterStateOf(an.options.Engine)
 	restsOnView := an.trace.gone != nil ||
 		slices.Contains([]string{adviceUnexplained, adviceRefused, adviceDoctorOnBoth, adviceListContainers, adviceListStopped}, an.trace.advice)
 	if !state.Member || state.Quorum() || an.trace.outcome.String() == httpapi.OutcomeArrives {

@@ -83,7 +83,7 @@ func (s *snapshot) findDeparture(matches func(cnm.Departure) bool) (cnm.Departur
 	if s.options.Engine == nil { // as in the trace of a packet that another host sends here
 		return cnm.Departure{}, false
 	}
-	for _, departure := range s.options.Engine.Inside().Departures() {
+	for _, departure := range s.options.Engine.Departures() {
 		if s.Networks[departure.NetworkID] != nil && s.mayReveal(departure.NetworkID) && matches(departure) {
 			return departure, true
 		}

@@ -5,16 +5,16 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/drivers/overlay"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // noteLongDatagrams adds a step if the path may lose UDP datagrams that exceed its MTU. The user gives no packet size,
 // so the trace's outcome still assumes a small datagram.
-func (an annotator) noteLongDatagrams(e engine.Inside) {
+func (an annotator) noteLongDatagrams(e *engine.Engine) {
 	if an.packet.protocol != netstate.UDP || !an.trace.outcome.passes() {
 		return
 	}
@@ -46,7 +46,7 @@ func (an annotator) noteLongDatagrams(e engine.Inside) {
 const lostToOwnBackend = "with one_interface, it is lost on its way back to a backend on the sender's host"
 
 // hostAt returns the ID of the other host that has an address, or "".
-func hostAt(e engine.Inside, address netip.Addr) string {
+func hostAt(e *engine.Engine, address netip.Addr) string {
 	peers := diag.ClusterStateOf(e).Peers
 	i := slices.IndexFunc(peers, func(p agent.Peer) bool { return address.IsValid() && p.Address == address })
 	if i >= 0 {
@@ -57,7 +57,7 @@ func hostAt(e engine.Inside, address netip.Addr) string {
 
 // datagramLimitToService returns the path MTU to a published service's backends on other hosts, and a clause that says
 // what happens to larger datagrams.
-func (an annotator) datagramLimitToService(e engine.Inside) (mtu int, consequence string) {
+func (an annotator) datagramLimitToService(e *engine.Engine) (mtu int, consequence string) {
 	original := an.packet.servicePacket
 	gatewayMTU := overlay.GatewayMTU(e.View(), original.service.Network) // zero if the network's gateway sets no limit
 	encrypted := e.Plan(original.service.Network).Encrypted
@@ -80,7 +80,7 @@ func (an annotator) datagramLimitToService(e engine.Inside) (mtu int, consequenc
 
 // datagramLimitToOutside returns the path MTU for a packet that leaves the host, and a clause that says what happens to
 // larger datagrams. The MTU is zero if no loss is known.
-func (an annotator) datagramLimitToOutside(e engine.Inside) (mtu int, consequence string) {
+func (an annotator) datagramLimitToOutside(e *engine.Engine) (mtu int, consequence string) {
 	outMTU := an.mtuOf(an.trace.routeTaken.Link)
 	service, published := an.serviceAt(an.packet.protocol, an.packet.port, an.packet.destination)
 	hasLocalBackend := published && len(service.Own) > 0

@@ -11,7 +11,7 @@ import (
 // checkEgress reports whether the sender's egress policies let the packet out. If any policy applies to the sender, it
 // adds a step with their verdict.
 func (pc policyCheck) checkEgress() bool {
-	verdict := pc.options.Engine.Inside().Egress.Judge(pc.packet.container.ID, pc.packet.protocol,
+	verdict := pc.options.Engine.Egress.Judge(pc.packet.container.ID, pc.packet.protocol,
 		netip.AddrPortFrom(pc.packet.destination, pc.packet.port))
 	if !verdict.Selected() {
 		return true
@@ -42,7 +42,7 @@ func hasEgressPolicy(v *cnm.View, sb *cnm.Sandbox) bool { return cnm.EgressOf(v,
 // checkEgressForName reports whether the sender's egress policies allow a DNS query for an external name. If any policy
 // applies to the sender, it adds a step with their verdict.
 func (pc policyCheck) checkEgressForName(name string) bool {
-	resolves, verdict := pc.options.Engine.Inside().Egress.JudgeName(pc.packet.container.ID, name,
+	resolves, verdict := pc.options.Engine.Egress.JudgeName(pc.packet.container.ID, name,
 		uint8(pc.packet.protocol), pc.packet.port)
 	if !verdict.Selected() {
 		return true

@@ -28,10 +28,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -86,7 +86,7 @@ type question struct {
 // walkForQuestion takes a snapshot of this host, and returns a walk whose packet has the question's protocol and port.
 // The source and destination are not resolved yet.
 func walkForQuestion(ctx context.Context, o diag.Options, q question, protocol netstate.Protocol) (*walk, error) {
-	e := o.Engine.Inside()
+	e := o.Engine
 	records := e.Records()
 	machine, err := o.SurveyPath(ctx)
 	if err != nil {
@@ -144,7 +144,7 @@ func answer(ctx context.Context, o diag.Options, q question) (httpapi.Explanatio
 	}
 
 	if w.packet.from == placeContainer {
-		w.packet.connectionUse = diag.ConnectionUseOf(ctx, o.Engine.Inside())
+		w.packet.connectionUse = diag.ConnectionUseOf(ctx, o.Engine)
 	}
 
 	// Choose the client now, because the trace rewrites the packet's source.
@@ -219,7 +219,7 @@ func (w *walk) traceHere(ctx context.Context, q question, test connectionTest, o
 // other hosts, and adds notes on the path. If testFromOutside is true, another host may connect to a published port, as
 // an outside client.
 func (w *walk) tracePath(ctx context.Context, o diag.Options, testFromOutside bool) {
-	e := o.Engine.Inside()
+	e := o.Engine
 	originalSource := w.packet.source
 	dialed := netip.AddrPortFrom(w.packet.destination, w.packet.port)
 	w.serviceAt = e.PublishedAtAddress
@@ -263,7 +263,7 @@ func (w *walk) tracePath(ctx context.Context, o diag.Options, testFromOutside bo
 
 // verifyArrival checks a packet that the simulation has let pass against the live routes and the receiver's own
 // firewall. If they stop the packet, it takes the arrival back and clears trace.receiver.
-func (w *walk) verifyArrival(ctx context.Context, e engine.Inside) {
+func (w *walk) verifyArrival(ctx context.Context, e *engine.Engine) {
 	arrivalStep := len(w.trace.steps) - 1 // checkKernelRoutes appends its drops after this step
 	if w.trace.outcome.passes() && !w.checkKernelRoutes(ctx, e) {
 		w.trace.steps = slices.Delete(w.trace.steps, arrivalStep, arrivalStep+1)
@@ -345,7 +345,7 @@ func (w *walk) traceOnSourceHost(ctx context.Context, q question, source contain
 
 // canForward reports whether this host can pass a question on. Only a cluster member that is not a worker (a restricted host) may.
 func (w *walk) canForward(q question) bool {
-	clusterStore := w.options.Engine.Inside().Shared
+	clusterStore := w.options.Engine.Shared
 	return q.forward != nil && clusterStore != nil && !clusterStore.Restricted(w.options.Engine.ID())
 }
 
@@ -354,7 +354,7 @@ func (w *walk) relay(q question, hostID string, out httpapi.Explanation) httpapi
 	out.From = q.From
 	out.Steps = append(w.trace.steps, out.Steps...)
 
-	if w.options.Engine.Inside().Shared.Restricted(hostID) { // a worker is not trusted, and the user may paste the advice into a shell
+	if w.options.Engine.Shared.Restricted(hostID) { // a worker is not trusted, and the user may paste the advice into a shell
 		out.Next = relayedAdvice(out.Next)
 	}
 	if out.Next != "" && out.Next != diag.DoctorThere && !strings.HasPrefix(out.Next, "on host ") { // those name a host already

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag/diagtest"
 	"github.com/docker/libnetwork/internal/diag/why"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/test/fixture"
@@ -132,7 +132,7 @@ func TestExplainRefuses(t *testing.T) {
 	p.Attach(t, p.Network, "abc1")
 	p.Attach(t, p.Network, "abc2")
 	p.Attach(t, p.Network, "cafe01")
-	fixture.Must[*engine.Endpoint](t)(p.Engine.Inside().CreateEndpoint(t.Context(), engine.Endpoint{Name: "cafe", NetworkID: p.Network.ID, Balanced: true}))
+	fixture.Must[*engine.Endpoint](t)(p.Engine.CreateEndpoint(t.Context(), engine.Endpoint{Name: "cafe", NetworkID: p.Network.ID, Balanced: true}))
 	for _, c := range []struct {
 		from, to string
 		port     int

@@ -6,10 +6,10 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -37,10 +37,10 @@ func (fp fastPathCheck) noteBridgedPath(ctx context.Context, o diag.Options) {
 		what = "the flow takes the fast path on this host; one datagram a second passes the bridge and the firewall"
 	}
 
-	if err := fp.whyCrossingIsSlow(ctx, o.Engine.Inside(), *crossing); err != nil {
+	if err := fp.whyCrossingIsSlow(ctx, o.Engine, *crossing); err != nil {
 		what = "all packets take the full path on this host, through the bridge and the firewall: " + err.Error()
 	} else {
-		what += fp.describeTunnelCache(o.Engine.Inside(), *crossing)
+		what += fp.describeTunnelCache(o.Engine, *crossing)
 	}
 
 	where := fp.describeNetwork(crossing.from.NetworkID)
@@ -48,7 +48,7 @@ func (fp fastPathCheck) noteBridgedPath(ctx context.Context, o diag.Options) {
 }
 
 // whyCrossingIsSlow is whyNoFastPath for the installed fast paths. A failure to read them is returned as the reason.
-func (fp fastPathCheck) whyCrossingIsSlow(ctx context.Context, e engine.Inside, crossing bridgeCrossing) error {
+func (fp fastPathCheck) whyCrossingIsSlow(ctx context.Context, e *engine.Engine, crossing bridgeCrossing) error {
 	fastPaths, err := e.FastPaths(ctx)
 	if err != nil {
 		return err
@@ -58,7 +58,7 @@ func (fp fastPathCheck) whyCrossingIsSlow(ctx context.Context, e engine.Inside, 
 
 // noteRoutedPath adds a step if a connection between a container and an outside machine takes the fast path after its
 // first packet. If the "flowcache" setting is on, the step describes the flow cache instead.
-func (fp fastPathCheck) noteRoutedPath(ctx context.Context, e engine.Inside) {
+func (fp fastPathCheck) noteRoutedPath(ctx context.Context, e *engine.Engine) {
 	if !fp.trace.outcome.passes() {
 		return
 	}
@@ -89,7 +89,7 @@ func (fp fastPathCheck) noteRoutedPath(ctx context.Context, e engine.Inside) {
 }
 
 // skipsBridge reports whether the flow takes the fast path between a container's port and its gateway.
-func (fp fastPathCheck) skipsBridge(ctx context.Context, e engine.Inside, containerIP netip.Addr) bool {
+func (fp fastPathCheck) skipsBridge(ctx context.Context, e *engine.Engine, containerIP netip.Addr) bool {
 	ep := fp.Holder(containerIP)
 	if ep == nil || !fp.packet.isTCPOrUDP() {
 		return false

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 // checkFloatingAddress traces a packet to a floating address, an address that moves between hosts. It reports whether

@@ -8,8 +8,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -27,7 +27,7 @@ func whyNotCached(cache kernel.FlowCache, link string) error {
 
 // describeTunnelCache returns a message suffix that says whether the flow cache encapsulates the frames to another
 // host. It returns "" if the destination is local, or the cache is not meant to serve the tunnel.
-func (fp fastPathCheck) describeTunnelCache(e engine.Inside, crossing bridgeCrossing) string {
+func (fp fastPathCheck) describeTunnelCache(e *engine.Engine, crossing bridgeCrossing) string {
 	host := fp.tunnelTo(crossing.from.NetworkID, crossing.destination).Addr()
 	toOtherHost := host.IsValid() && fp.Holder(crossing.destination) == nil
 	cacheWanted := e.Config.FlowCache || netstate.EncryptedHosts().Contains(host) // encrypted tunnels need no setting
@@ -44,7 +44,7 @@ func (fp fastPathCheck) describeTunnelCache(e engine.Inside, crossing bridgeCros
 
 // noteFlowCache adds a step that says whether the flow cache forwards a connection between a container and the given
 // external link of the host.
-func (fp fastPathCheck) noteFlowCache(ctx context.Context, e engine.Inside, link string, containerIP netip.Addr) {
+func (fp fastPathCheck) noteFlowCache(ctx context.Context, e *engine.Engine, link string, containerIP netip.Addr) {
 	what := fmt.Sprintf("while the connection is busy, the flow cache on %q forwards it, "+
 		"and the firewall sees one segment a second", link)
 	if err := fp.whyFlowIsNotCached(ctx, e, link, containerIP); err != nil {
@@ -57,7 +57,7 @@ func (fp fastPathCheck) noteFlowCache(ctx context.Context, e engine.Inside, link
 // whyFlowIsNotCached returns the reason why the flow cache does not forward the connection between a container and an
 // external link, or nil if it does.
 func (fp fastPathCheck) whyFlowIsNotCached(
-	ctx context.Context, e engine.Inside, link string, containerIP netip.Addr,
+	ctx context.Context, e *engine.Engine, link string, containerIP netip.Addr,
 ) error {
 	if fp.packet.protocol != netstate.TCP {
 		return errors.New("it translates only TCP")

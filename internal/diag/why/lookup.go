@@ -108,7 +108,7 @@ func (l nameLookup) chooseContainer(ctx context.Context, name string) (container
 
 // firstOnLiveHost returns the first candidate whose host is not known to be down, or else the first of all.
 func (l nameLookup) firstOnLiveHost(candidates []container) container {
-	state := diag.ClusterStateOf(l.options.Engine.Inside())
+	state := diag.ClusterStateOf(l.options.Engine)
 	for _, c := range candidates {
 		if !state.Peer(c.host).Down() {
 			return c

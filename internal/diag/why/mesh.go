@@ -6,11 +6,11 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -37,7 +37,7 @@ func (rc *remoteCheck) followToRemoteBackends(ctx context.Context, o diag.Option
 
 	slices.Sort(hostIDs)
 
-	inCluster := o.Engine.Inside().Shared != nil
+	inCluster := o.Engine.Shared != nil
 	if len(hostIDs) == 0 || !inCluster {
 		return
 	}
@@ -58,7 +58,7 @@ func (rc *remoteCheck) followToRemoteBackends(ctx context.Context, o diag.Option
 	}
 
 	for _, id := range hostIDs {
-		rc.followToBackendHost(ctx, o.Engine.Inside(), id, rc.hostName(id), rc.answers[id].Packet)
+		rc.followToBackendHost(ctx, o.Engine, id, rc.hostName(id), rc.answers[id].Packet)
 	}
 }
 
@@ -97,7 +97,7 @@ func (rc *remoteCheck) sourceSeenByBackendHost(original servicePacket) netip.Add
 // followToBackendHost traces a published service's packet through the tunnel to a backend's host, and adds that host's
 // report. The report is nil if that host did not answer.
 func (rc *remoteCheck) followToBackendHost(
-	ctx context.Context, e engine.Inside, hostID, hostName string, report *diag.Arrival,
+	ctx context.Context, e *engine.Engine, hostID, hostName string, report *diag.Arrival,
 ) {
 	if report != nil && report.Refused {
 		rc.finishWithReport(hostName, report)
@@ -127,7 +127,7 @@ func (rc *remoteCheck) followToBackendHost(
 // front of this host, which no local rule shows. client is the source address that the user gave, if any. A failure is
 // certain only if the connecting host has that address, since a firewall may treat other clients differently.
 func (rc *remoteCheck) connectFromOutside(
-	ctx context.Context, e engine.Inside, client netip.Addr, target netip.AddrPort,
+	ctx context.Context, e *engine.Engine, client netip.Addr, target netip.AddrPort,
 ) {
 	clusterState := diag.ClusterStateOf(e)
 	// The request to the other host names only a port, so target must be at the address that this host advertises.

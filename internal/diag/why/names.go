@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/dns/resolvconf"
 	"github.com/docker/libnetwork/internal/dns/resolver"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
@@ -20,7 +20,7 @@ import (
 // stopIfDockerAnswers ends the trace with an unknown outcome if a Docker container's lookup of a name leads to one of
 // Docker's own networks, or may do so. It reports whether it did. addresses are what the name resolves to.
 func (l nameLookup) stopIfDockerAnswers(name string, addresses []netip.Addr) bool {
-	dockerNetwork, dockerHasReported := l.options.Engine.Inside().Naming.AnsweredByDocker(l.packet.container.ID, name)
+	dockerNetwork, dockerHasReported := l.options.Engine.Naming.AnsweredByDocker(l.packet.container.ID, name)
 	resolvesOutsideDnet := len(addresses) > 0 && l.Holder(addresses[0]) == nil
 
 	switch {
@@ -272,7 +272,7 @@ func (l nameLookup) tryExtraHosts(name string) bool {
 // container asks. It reports whether the trace continues. If Docker's answer differs from dnet's, it becomes the
 // packet's destination.
 func (l nameLookup) confirmWithDocker(ctx context.Context, name string) bool {
-	addresses, err := l.options.Engine.Inside().Naming.AskDocker(ctx, l.packet.container, name,
+	addresses, err := l.options.Engine.Naming.AskDocker(ctx, l.packet.container, name,
 		l.packet.destination.Is6())
 	if len(addresses) == 0 {
 		what := fmt.Sprintf("Docker's DNS server, which the container asks, has no address for %q", name)

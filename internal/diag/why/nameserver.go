@@ -15,7 +15,7 @@ import (
 // resolv.conf, those set with --dns, or else the host's. If they fail for a known reason, it records a drop and returns
 // false. If they are only silent, it adds a note.
 func (l nameLookup) checkUpstreamServers(ctx context.Context, resolvConf []byte) bool {
-	e := l.options.Engine.Inside()
+	e := l.options.Engine
 	namespace := l.packet.container.NamespacePath()
 	if namespace == "" || hasEgressPolicy(e.View(), l.packet.container) {
 		// The test needs a namespace to send from, and an egress policy may block the query on purpose.
@@ -89,7 +89,7 @@ func (l nameLookup) lookUpAdvice(name string) string {
 // records a drop if not. The host holds the queries back ("detains" them) if the container's own firewall or VPN would
 // block them, as a kill switch does.
 func (l nameLookup) checkKillSwitch(ctx context.Context, name string) bool {
-	switch l.options.Engine.Inside().Naming.Detention(ctx, l.packet.container.ID) {
+	switch l.options.Engine.Naming.Detention(ctx, l.packet.container.ID) {
 	case resolver.Detained:
 		what := fmt.Sprintf("no container on its networks is named %q, and %s: unless the name is cached, "+
 			"the answer is SERVFAIL", name, diag.KillSwitch)

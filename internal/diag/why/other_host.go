@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
@@ -30,12 +30,12 @@ func (w *walk) isForAnotherMachine() bool {
 	_, onNetwork := w.networkContaining(destination)
 	isDestination := func(f engine.FloatingAddress) bool { return f.Address == destination }
 	return !onNetwork && w.receiverOnRuntimeBridge() == nil &&
-		!slices.ContainsFunc(w.options.Engine.Inside().FloatingAddresses(), isDestination)
+		!slices.ContainsFunc(w.options.Engine.FloatingAddresses(), isDestination)
 }
 
 // translateOwnPublicAddress rewrites the destination if it is the address at which the cluster reaches this host through 1:1 NAT.
 func (w *walk) translateOwnPublicAddress() {
-	e := w.options.Engine.Inside()
+	e := w.options.Engine
 	if e.Shared == nil || !w.isForAnotherMachine() || e.Agent.Local.Record().Address != w.packet.destination {
 		return
 	}
@@ -52,7 +52,7 @@ func (w *walk) findDestinationHost(ctx context.Context) (_ agent.Peer, found boo
 		return agent.Peer{}, false
 	}
 
-	e := w.options.Engine.Inside()
+	e := w.options.Engine
 	hosts := slices.DeleteFunc(diag.ClusterStateOf(e).Peers, func(p agent.Peer) bool { return p.Address != w.packet.destination })
 	if len(hosts) == 0 {
 		hosts = diag.Locate(ctx, e, diag.Sought{Address: w.packet.destination})
@@ -77,7 +77,7 @@ func (w *walk) traceOnDestinationHost(ctx context.Context, q question, host agen
 	if err != nil {
 		what := fmt.Sprintf("it has the address %s, but did not trace the packet: %s", w.packet.destination, diag.Plain(err.Error()))
 		w.trace.markUntraceable(where, what, fmt.Sprintf("on %s, run: %s", where, shellcmd.Line("dnet why", q.From, w.packet.asked)))
-		if diag.HostState(w.options.Engine.Inside(), host.ID).Off() {
+		if diag.HostState(w.options.Engine, host.ID).Off() {
 			w.trace.advice = diag.FixHostOff
 		}
 		return w.trace.explain(out)
@@ -93,7 +93,7 @@ func (w *walk) askDestinationHost(ctx context.Context, q question, forwarded htt
 	switch {
 	case !w.canForward(q):
 		return httpapi.Explanation{}, errors.New("only an administrator host can ask it")
-	case diag.HostState(w.options.Engine.Inside(), forwarded.Host).Off():
+	case diag.HostState(w.options.Engine, forwarded.Host).Off():
 		return httpapi.Explanation{}, errors.New("it is off, or cut off from this host")
 	}
 	return q.forward(ctx, forwarded)
@@ -103,7 +103,7 @@ func (w *walk) askDestinationHost(ctx context.Context, q question, forwarded htt
 // takes this host for a router. It is far more likely that the address leads to a host through a provider's NAT or load balancer.
 func (w *walk) doubtUnknownDestination(from string, dialed netip.Addr) {
 	_, isPublic := cnm.PublicAddress(dialed)
-	if !isPublic && w.options.Engine.Inside().Shared == nil {
+	if !isPublic && w.options.Engine.Shared == nil {
 		return
 	}
 
@@ -118,7 +118,7 @@ func (w *walk) namePublishingHosts(ctx context.Context) {
 	if w.packet.from != diag.PlaceOutside || w.trace.outcome.end != closedHostPort {
 		return
 	}
-	hosts := diag.Locate(ctx, w.options.Engine.Inside(), diag.Sought{Protocol: w.packet.protocol, Port: w.packet.port})
+	hosts := diag.Locate(ctx, w.options.Engine, diag.Sought{Protocol: w.packet.protocol, Port: w.packet.port})
 	if len(hosts) == 0 {
 		return
 	}

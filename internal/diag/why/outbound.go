@@ -7,8 +7,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
@@ -18,7 +18,7 @@ type outboundCheck struct{ state }
 // locateQueryLoss uses the container's neighbour table and the host's conntrack table to find how far an unanswered DNS
 // query got, when no rule explains the loss. affectsAll is true if the cause affects other destinations too.
 func (oc outboundCheck) locateQueryLoss(
-	ctx context.Context, e engine.Inside, query diag.Query,
+	ctx context.Context, e *engine.Engine, query diag.Query,
 ) (_ diag.Obstacle, affectsAll bool) {
 	if !query.From.IsValid() {
 		return diag.Obstacle{What: "no query could be sent: " + query.Err.Error(), Fix: adviseContainerRoutes(oc.packet.container.Called())}, false
@@ -85,7 +85,7 @@ func (oc outboundCheck) locateQueryLoss(
 
 // checkGatewayARP sends ARP requests to the gateway of the host's route. If none is answered, it records a drop and
 // returns false. It returns true if the test is needless or impossible.
-func (oc outboundCheck) checkGatewayARP(e engine.Inside) bool {
+func (oc outboundCheck) checkGatewayARP(e *engine.Engine) bool {
 	route := oc.trace.routeTaken
 	hasStaticEntry := slices.ContainsFunc(oc.Machine.Host.Neighbors, func(n survey.Neighbor) bool {
 		return n.Address == route.Gateway && n.State == "PERMANENT"
@@ -109,7 +109,7 @@ func (oc outboundCheck) checkGatewayARP(e engine.Inside) bool {
 // gateway must answer ARP. A sending container must also get a reply from an outside name server that answers the host.
 // A failed test stops the packet, or makes the outcome doubtful if its cause may spare other destinations.
 func (oc outboundCheck) confirmOutbound(ctx context.Context, o diag.Options) {
-	e := o.Engine.Inside()
+	e := o.Engine
 	if oc.trace.outcome.end != leftHost || oc.SharedOnly { // skip the tests for another host's question
 		return
 	}

@@ -110,7 +110,7 @@ func ExitOf(s *diag.Scene, o diag.Options, sb *cnm.Sandbox, to netip.Addr) strin
 func SilentGateway(s *diag.Scene, o diag.Options) diag.Obstacle {
 	w := newQueryWalk(s, o, nil, diag.Anywhere())
 	w.sendFromHost()
-	if w.trace.outcome.end == leftHost && !w.outbound().checkGatewayARP(o.Engine.Inside()) {
+	if w.trace.outcome.end == leftHost && !w.outbound().checkGatewayARP(o.Engine) {
 		return w.trace.firstObstacle()
 	}
 	return diag.Obstacle{}
@@ -122,7 +122,7 @@ func BlockedOnHost(s *diag.Scene, o diag.Options, server netip.Addr) diag.Obstac
 	w := newQueryWalk(s, o, nil, server)
 	w.sendFromHost()
 	if w.trace.outcome.end == leftHost {
-		w.outbound().checkGatewayARP(o.Engine.Inside()) // records a drop if the gateway is silent
+		w.outbound().checkGatewayARP(o.Engine) // records a drop if the gateway is silent
 	}
 	if w.trace.outcome.noListener() { // the query gets through, to a closed port
 		return diag.Obstacle{}
@@ -134,7 +134,7 @@ func BlockedOnHost(s *diag.Scene, o diag.Options, server netip.Addr) diag.Obstac
 // address on its own network. The ping is only simulated.
 func BlockedPing(ctx context.Context, s *diag.Scene, o diag.Options, sb *cnm.Sandbox, to netip.Addr) diag.Obstacle {
 	w := newWalk(s, o, packet{from: placeContainer, container: sb, protocol: diag.AnyICMP, destination: to})
-	w.remoteEndpoints = o.Engine.Inside().Elsewhere
+	w.remoteEndpoints = o.Engine.Elsewhere
 	if w.containers().checkSender(ctx) {
 		w.sendPacket()
 	}
@@ -154,7 +154,7 @@ func LostQuery(
 	ctx context.Context, s *diag.Scene, o diag.Options, sb *cnm.Sandbox, server netip.Addr,
 ) (cause diag.Obstacle, harmless bool) {
 	w := newQueryWalk(s, o, sb, server)
-	e := o.Engine.Inside()
+	e := o.Engine
 	if !w.containers().checkSender(ctx) || w.trace.outcome.certainty != certain {
 		// The container's own firewall or VPN is intended.
 		return diag.Obstacle{}, false

@@ -5,10 +5,10 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 // Receive traces a packet that another host sends to this host, starting at its arrival here. It returns the report for
@@ -22,9 +22,9 @@ func Receive(ctx context.Context, o diag.Options, p diag.RemotePacket) diag.Arri
 
 	v := o.Engine.View()
 	// From here on only the container is examined, so the scene has no survey of the host: its Machine is nil.
-	scene := diag.NewScene(o.Engine.Inside().Records(), nil, "")
+	scene := diag.NewScene(o.Engine.Records(), nil, "")
 	w := newWalk(scene, diag.Options{}, receivedPacket(p))
-	w.remoteEndpoints = o.Engine.Inside().Elsewhere
+	w.remoteEndpoints = o.Engine.Elsewhere
 	w.trace.steps = hostReport.Steps
 
 	for _, ep := range v.EndpointsOf(p.Network) {
@@ -76,7 +76,7 @@ func receiveForwarded(ctx context.Context, o diag.Options, p diag.RemotePacket) 
 		}
 	}
 
-	scene := diag.NewScene(o.Engine.Inside().Records(), machine, o.Engine.Statistics().Firewall)
+	scene := diag.NewScene(o.Engine.Records(), machine, o.Engine.Statistics().Firewall)
 	w := newWalk(scene, diag.Options{}, receivedPacket(p))
 	w.annotate().doubtUnread()
 	if n := w.Networks[p.Network]; n != nil { // from container to container, over the network's bridge
@@ -85,7 +85,7 @@ func receiveForwarded(ctx context.Context, o diag.Options, p diag.RemotePacket) 
 	}
 
 	// A packet for a published service names no network, but the tunnel link on which it arrives, in Ingress.
-	service, published := o.Engine.Inside().PublishedAtAddress(p.Protocol, p.Port, p.Address)
+	service, published := o.Engine.PublishedAtAddress(p.Protocol, p.Port, p.Address)
 	forLocalBackend := published && p.Ingress != "" && len(service.Own) > 0
 	if !forLocalBackend {
 		const passes = true // there is nothing to check
@@ -98,7 +98,7 @@ func receiveForwarded(ctx context.Context, o diag.Options, p diag.RemotePacket) 
 		return diag.Arrival{Steps: w.trace.steps, Refused: true, Next: w.trace.advice}
 	}
 
-	passes := w.checkPathToBackend(ctx, o.Engine.Inside(), p.Ingress) && w.checkBackend(ctx, entry)
+	passes := w.checkPathToBackend(ctx, o.Engine, p.Ingress) && w.checkBackend(ctx, entry)
 	return w.reportForwarding(passes)
 }
 
@@ -113,7 +113,7 @@ func (w *walk) checkBackendPolicies(entry *cnm.Endpoint, from sender) bool {
 
 // checkPathToBackend reports whether the host forwards the packet from the link inLink to the local backend that is its
 // destination. It adds the backend to trace.routesToCheck, and the first check that fails records the drop.
-func (w *walk) checkPathToBackend(ctx context.Context, e engine.Inside, inLink string) bool {
+func (w *walk) checkPathToBackend(ctx context.Context, e *engine.Engine, inLink string) bool {
 	route, _ := w.Machine.Host.Way(w.packet.destination)
 	w.trace.routesToCheck = append(w.trace.routesToCheck, w.packet.destination)
 

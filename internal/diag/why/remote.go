@@ -9,11 +9,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/echo"
 )
 
@@ -74,7 +74,7 @@ func (rc *remoteCheck) followToHost(ctx context.Context, o diag.Options) {
 		if reply.report == nil && rc.dropIfHostIsOff(n, p.Host) {
 			return
 		}
-		rc.applyTunnelTests(reply, rc.probeTunnel(ctx, o.Engine.Inside(), n, p.Host), pingsAreLost)
+		rc.applyTunnelTests(reply, rc.probeTunnel(ctx, o.Engine, n, p.Host), pingsAreLost)
 		rc.dropIfPathMTUTooSmall(reply.reach, mtu)
 	}
 
@@ -166,7 +166,7 @@ const betweenHosts = "between the hosts"
 // dropIfHostIsOff ends the trace if the cluster considers a host off, and network n's tunnel to it is down too. It
 // reports whether it did. Call it only if that host's daemon has not answered this trace.
 func (rc *remoteCheck) dropIfHostIsOff(n *cnm.Network, hostID string) bool {
-	e := rc.options.Engine.Inside()
+	e := rc.options.Engine
 	if !diag.HostState(e, hostID).Off() || !e.Agent.Down(n, hostID) {
 		return false
 	}
@@ -182,7 +182,7 @@ func (rc *remoteCheck) dropIfHostIsOff(n *cnm.Network, hostID string) bool {
 // probeTunnel reports whether a host answers through a network's tunnel, and adds a step with the result: a drop if the
 // agent's regular probes get no answers, and a doubt if a single one is lost or not sent. A tunnel that does not answer is
 // saved for explainSilentTunnel.
-func (rc *remoteCheck) probeTunnel(ctx context.Context, e engine.Inside, n *cnm.Network, hostID string) bool {
+func (rc *remoteCheck) probeTunnel(ctx context.Context, e *engine.Engine, n *cnm.Network, hostID string) bool {
 	if e.Shared == nil { // no dnet cluster, so the overlay is a swarm's
 		rc.trace.doubt(betweenHosts, "the hosts of a swarm answer no probes", adviceDoctorOnBoth)
 		return false
@@ -279,7 +279,7 @@ func (r hostReply) rejectsPacket() bool {
 // askReceiver asks the destination host what happens to a packet there. A failure to get an answer is part of the
 // diagnosis, so it is returned in the reply.
 func (rc *remoteCheck) askReceiver(ctx context.Context, o diag.Options, p diag.RemotePacket) hostReply {
-	if o.Engine.Inside().Shared == nil { // swarm hosts cannot be queried
+	if o.Engine.Shared == nil { // swarm hosts cannot be queried
 		return hostReply{}
 	}
 

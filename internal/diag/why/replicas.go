@@ -64,7 +64,7 @@ func (w *walk) traceReplica(ctx context.Context, q question, replica container) 
 	where := "container " + w.describeContainer(replica)
 	askThere := fmt.Sprintf("on host %q, run: %s", w.hostName(replica.host), shellcmd.Line("dnet why", replica.name, w.packet.asked))
 
-	if diag.HostState(w.options.Engine.Inside(), replica.host).Off() {
+	if diag.HostState(w.options.Engine, replica.host).Off() {
 		t.note(where, "it is not traced, because its host is off or cut off")
 		return t
 	}

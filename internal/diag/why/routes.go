@@ -9,9 +9,9 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
@@ -224,7 +224,7 @@ func (w *walk) replyRoute(client, dialed netip.Addr) (survey.Route, error) {
 // checkKernelRoutes asks the kernel whether it really routes the containers' addresses in trace.routesToCheck to their
 // bridges, since the simulation knows only the main routing table. It records a drop for each route that leads
 // elsewhere, and returns true if there is none.
-func (w *walk) checkKernelRoutes(ctx context.Context, e engine.Inside) bool {
+func (w *walk) checkKernelRoutes(ctx context.Context, e *engine.Engine) bool {
 	if len(w.trace.routesToCheck) == 0 {
 		return true
 	}

@@ -7,16 +7,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // translateIfVIP follows a packet addressed to a service's VIP to the service's first backend, which may be on any
 // host. It reports whether the trace continues. If the destination is not a VIP, it does nothing and returns true.
-func (w *walk) translateIfVIP(e engine.Inside) bool {
+func (w *walk) translateIfVIP(e *engine.Engine) bool {
 	for networkID := range w.Networks {
 		for named := range cnm.DirectoryOf(e.View(), networkID).At(w.packet.destination) {
 			if named.Service {
@@ -30,7 +30,7 @@ func (w *walk) translateIfVIP(e engine.Inside) bool {
 // translateVIP rewrites the packet's destination from a service's VIP to its first backend, and saves the other
 // backends in the trace. If the sender is not on the service's network, or no backend is ready, it records a drop and
 // returns false.
-func (w *walk) translateVIP(e engine.Inside, networkID, service string) bool {
+func (w *walk) translateVIP(e *engine.Engine, networkID, service string) bool {
 	where := fmt.Sprintf("service %q", service)
 	if w.packet.from != placeContainer || !w.isSenderOn(networkID) {
 		w.trace.drop(where, fmt.Sprintf("only containers on network %q can reach it", w.NetworkName(networkID)),

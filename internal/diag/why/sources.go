@@ -95,7 +95,7 @@ func (s *snapshot) containerAt(address netip.Addr) (container, bool) {
 
 // hostName returns the name of the host with an engine ID, or of this host for "". It returns "" outside a cluster.
 func (s *snapshot) hostName(id string) string {
-	switch e := s.options.Engine.Inside(); {
+	switch e := s.options.Engine; {
 	case e.Shared == nil:
 		return ""
 	case id == "":

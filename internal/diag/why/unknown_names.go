@@ -159,7 +159,7 @@ func (l nameLookup) dropIfOnlyInternal(name string, resolvConfServers []netip.Ad
 	isReachable := func(server netip.Addr) bool {
 		return server.IsLoopback() || l.inNetworksOf(l.packet.container, server)
 	}
-	servers := slices.Concat(resolvConfServers, l.ChosenServers(l.options.Engine.Inside(), l.packet.container))
+	servers := slices.Concat(resolvConfServers, l.ChosenServers(l.options.Engine, l.packet.container))
 	onRuntimeBridge := len(l.packet.container.Runtime.Uplink.Addresses()) > 0 // which may lead outside
 	// networkNames is empty if the sender has no network that the answer may mention.
 	if len(networkNames) == 0 || onRuntimeBridge || slices.ContainsFunc(servers, isReachable) {

@@ -17,9 +17,9 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/surveytest"
 	"github.com/docker/libnetwork/cmd/internal/version"
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/httpserver"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/test/fixture"
@@ -122,7 +122,7 @@ func attachBackend(t *testing.T, h *rig.Host, n *engine.Network, service string)
 	sandbox.Runtime = cnm.Runtime{Name: name, Labels: map[string]string{project.LabelProject: "app", project.LabelComposeService: service}}
 
 	ports := []engine.PortBinding{{Protocol: uint8(netstate.SCTP), HostPort: 80, Port: 80}}
-	_, endpoint, err := h.Engine.Inside().Attach(t.Context(), sandbox, engine.Endpoint{Name: id, NetworkID: n.ID, Service: service, IngressPorts: ports})
+	_, endpoint, err := h.Engine.Attach(t.Context(), sandbox, engine.Endpoint{Name: id, NetworkID: n.ID, Service: service, IngressPorts: ports})
 	if err != nil {
 		t.Fatal(err)
 	}

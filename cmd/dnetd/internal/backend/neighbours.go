@@ -4,7 +4,7 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel"
 )
 
@@ -15,7 +15,7 @@ func GrowNeighborTables(ctx context.Context, e *engine.Engine, log *slog.Logger)
 	if !awaitContainer(ctx, e) {
 		return
 	}
-	changed, err := kernel.GrowNeighborTables(e.Inside().Config.HostNamespace)
+	changed, err := kernel.GrowNeighborTables(e.Config.HostNamespace)
 	if len(changed) > 0 {
 		log.Info("raised the limits of the neighbour tables, which all namespaces share", "sysctls", changed)
 	}

@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/diag/doctor"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
@@ -50,11 +50,11 @@ func openWithContainer(t *testing.T, host string) *engine.Engine {
 	e, err := engine.Open(t.Context(), engine.Config{HostNamespace: host, DataDir: dir, ExecRoot: filepath.Join(dir, "run"), Firewall: "none"})
 	ok(t, err)
 	t.Cleanup(func() { e.Close() })
-	n, err := e.Inside().CreateNetwork(t.Context(), engine.Network{Name: "none", Driver: "null"})
+	n, err := e.CreateNetwork(t.Context(), engine.Network{Name: "none", Driver: "null"})
 	ok(t, err)
-	sb, _, err := e.Inside().Attach(t.Context(), engine.Sandbox{ContainerID: "one"}, engine.Endpoint{NetworkID: n.ID})
+	sb, _, err := e.Attach(t.Context(), engine.Sandbox{ContainerID: "one"}, engine.Endpoint{NetworkID: n.ID})
 	ok(t, err)
-	t.Cleanup(func() { ok(t, e.Inside().DeleteSandbox(context.Background(), sb)) })
+	t.Cleanup(func() { ok(t, e.DeleteSandbox(context.Background(), sb)) })
 	return e
 }
 

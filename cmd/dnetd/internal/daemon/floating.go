@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 // handOverTime is the total timeout for asking systemd whether the host is shutting down and for releasing the floating

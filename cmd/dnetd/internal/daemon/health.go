@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/dns/resolver"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 // Thresholds of the DNS health check. The check reports a problem if all queries to upstream DNS servers have failed
@@ -40,7 +40,7 @@ func newHealth(e *engine.Engine) *health { return &health{engine: e, since: time
 // check returns the daemon's current problems.
 func (h *health) check(context.Context) httpapi.Health {
 	var problems []string
-	config := h.engine.Inside().Config
+	config := h.engine.Config
 	folders := []string{config.ExecRoot}
 	if config.Store == nil {
 		folders = append(folders, filepath.Dir(config.StorePath))

@@ -97,7 +97,7 @@ func (d *daemon) dump() {
 	var out bytes.Buffer
 	encoder := json.NewEncoder(&out)
 	encoder.SetIndent("", "  ")
-	if err := encoder.Encode(bundle.State(d.engine().Engine)); err != nil {
+	if err := encoder.Encode(bundle.State(d.engine())); err != nil {
 		d.log.Error("dump the state", "error", err)
 	}
 	// Debug level 2 prints the stacks as a panic does, including how long each goroutine has been blocked.

@@ -18,11 +18,11 @@ import (
 
 	"github.com/docker/libnetwork/cmd/dnetd/internal/backend"
 	"github.com/docker/libnetwork/cmd/internal/settings"
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/membership/manager"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/configfile"
 	"github.com/docker/libnetwork/internal/dns/fdstore"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/process"
 	"github.com/docker/libnetwork/internal/portmap"
 	"github.com/docker/libnetwork/internal/runtimes"

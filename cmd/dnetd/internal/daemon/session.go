@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/cmd/dnetd/internal/backend"
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/httpserver"
 )
 
@@ -64,7 +64,7 @@ func storeIsGone(path, dataDir string) bool {
 }
 
 // engine returns the current engine.
-func (d *daemon) engine() engine.Inside { return d.gate.current.Load().engine.Inside() }
+func (d *daemon) engine() *engine.Engine { return d.gate.current.Load().engine }
 
 // open opens the engine on the data directory, and routes requests to it.
 func (d *daemon) open(ctx context.Context) error {
@@ -75,7 +75,7 @@ func (d *daemon) open(ctx context.Context) error {
 		return err
 	}
 	d.labels.Store(&d.config.Daemon.Labels)
-	s.life = newLifetimes(ctx, s.engine.Inside(), d.log)
+	s.life = newLifetimes(ctx, s.engine, d.log)
 	if d.dockerAPI.catalog != nil {
 		name, _ := os.Hostname() // only for a label
 		s.stopListing = d.dockerAPI.catalog.Follow(s.engine.View(), name)

@@ -90,7 +90,7 @@ func (d *daemon) diagOptions(s *session) diag.Options {
 		Program:        d.program,
 		Started:        s.started,
 	}
-	o.Database, _ = os.Stat(s.engine.Inside().Config.StorePath) // nil if the records are in another store
+	o.Database, _ = os.Stat(s.engine.Config.StorePath) // nil if the records are in another store
 
 	// Strays are the containers that have service labels, but are on no network of the engine.
 	containers := runtimes.Options{Engine: s.engine, Plugin: d.config.Dnet.Plugin, Containers: d.docker, Podman: cnm.PodmanSocket}

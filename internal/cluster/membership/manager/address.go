@@ -34,11 +34,11 @@ func (m *Manager) sourceAddress(ctx context.Context) netip.Addr {
 	case e == nil || host == nil:
 		return netip.Addr{}
 	case host.NAT:
-		return e.Inside().Source(ctx, host.JoinServer.Addr())
+		return e.Source(ctx, host.JoinServer.Addr())
 	case host.Translated():
-		return e.Inside().Address(ctx)
+		return e.Address(ctx)
 	default:
-		return e.Inside().Self().Address
+		return e.Self().Address
 	}
 }
 

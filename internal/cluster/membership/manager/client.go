@@ -3,10 +3,10 @@ package manager
 import (
 	"errors"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 // clusterClient gives access to etcd and to the engine's copy of the cluster store. The manager and its join server
@@ -36,8 +36,8 @@ func (c *clusterClient) openStore() (cnm.Store, error) {
 // a new client. Reusing the connection avoids a TLS handshake with etcd, which on a busy host can outlast the timeout
 // of a host that is joining the cluster.
 func (c *clusterClient) borrowStore() (cnm.Store, error) {
-	if e := c.daemon.Engine(); e != nil && e.Context().Err() == nil && e.Inside().Config.Shared != nil {
-		return borrowed{e.Inside().Config.Shared}, nil
+	if e := c.daemon.Engine(); e != nil && e.Context().Err() == nil && e.Config.Shared != nil {
+		return borrowed{e.Config.Shared}, nil
 	}
 	return c.openStore()
 }
@@ -50,10 +50,10 @@ func (borrowed) Close() error { return nil }
 // table returns the engine's local copy of the cluster store.
 func (c *clusterClient) table() (*store.Table, error) {
 	e := c.daemon.Engine()
-	if e == nil || e.Inside().Shared == nil {
+	if e == nil || e.Shared == nil {
 		return nil, cnm.E("", cnm.Unavailable, errors.New("the daemon is starting; try again"))
 	}
-	return e.Inside().Shared, nil
+	return e.Shared, nil
 }
 
-func (c *clusterClient) engine() engine.Inside { return c.daemon.Engine().Inside() }
+func (c *clusterClient) engine() *engine.Engine { return c.daemon.Engine() }

@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 

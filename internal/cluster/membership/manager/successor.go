@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/engine"
 )
 
 // claimAddress corrects the records after the only etcd member has come to a new address or a new machine. It writes

@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/httpserver"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/runtimes/cni"

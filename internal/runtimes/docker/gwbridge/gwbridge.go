@@ -19,8 +19,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
 	"github.com/docker/libnetwork/internal/util/durable"
@@ -59,7 +59,7 @@ type pool struct{ Subnet netip.Prefix }
 
 // Keeper creates the network and keeps it isolated. It is safe for concurrent use.
 type Keeper struct {
-	Engine engine.Inside
+	Engine *engine.Engine
 	Docker *dockerapi.Client
 	Log    *slog.Logger
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 

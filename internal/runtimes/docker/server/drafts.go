@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/drivers/linkoption"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 	"github.com/docker/libnetwork/internal/util/label"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 	"github.com/docker/libnetwork/internal/runtimes/docker/lease"
 	"github.com/docker/libnetwork/internal/util/label"

@@ -35,7 +35,7 @@ func TestLostAnswer(t *testing.T) {
 	store := &paused{memory.New(), make(chan struct{}), make(chan struct{})}
 	book, err := lease.Open(t.Context(), store, lease.Options{})
 	ok(t, err)
-	s, err := New(Options{Name: "dnet", Controller: newController(t).Engine, Leases: book})
+	s, err := New(Options{Name: "dnet", Controller: newController(t), Leases: book})
 	ok(t, err)
 	path := filepath.Join(t.TempDir(), "s")
 	l, err := socket.Listen(path)

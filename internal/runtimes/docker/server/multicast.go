@@ -3,7 +3,7 @@ package server
 import (
 	"slices"
 
-	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
@@ -15,7 +15,7 @@ func (s *Server) multicastRoutes(ep *engine.Endpoint, sandboxKey string) (out []
 	v := s.controller.View()
 	carries := func(ep *engine.Endpoint) bool {
 		n := v.Network(ep.NetworkID)
-		return n != nil && ep.IPv4.IsValid() && s.controller.Inside().CarriesMulticast(n)
+		return n != nil && ep.IPv4.IsValid() && s.controller.CarriesMulticast(n)
 	}
 	if !carries(ep) {
 		return nil

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/memory"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
@@ -23,19 +23,19 @@ import (
 )
 
 // newController returns one on a machine that is played, which has nothing.
-func newController(t testing.TB) engine.Inside {
+func newController(t testing.TB) *engine.Engine {
 	t.Helper()
 	e, err := engine.Open(context.Background(), engine.Config{Machine: kerneltest.NewFake(), Store: memory.New(), ID: "feedfacefeedface", ExecRoot: t.TempDir()})
 	ok(t, err)
 	t.Cleanup(e.Close)
-	return e.Inside()
+	return e
 }
 
-func newEmpty(t testing.TB, controller engine.Inside) *Server {
+func newEmpty(t testing.TB, controller *engine.Engine) *Server {
 	t.Helper()
 	book, err := lease.Open(context.Background(), memory.New(), lease.Options{})
 	ok(t, err)
-	s, err := New(Options{Name: "dnet", Controller: controller.Engine, Leases: book})
+	s, err := New(Options{Name: "dnet", Controller: controller, Leases: book})
 	ok(t, err)
 	return s
 }
@@ -214,7 +214,7 @@ func TestGarbage(t *testing.T) {
 
 func TestWithoutAddressManager(t *testing.T) {
 	controller := newController(t)
-	s, err := New(Options{Name: "dnet", Controller: controller.Engine})
+	s, err := New(Options{Name: "dnet", Controller: controller})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -224,7 +224,7 @@ func TestWithoutAddressManager(t *testing.T) {
 	if got := ask(t, s, http.MethodPost, protocol.RequestPool, "{}"); got.status != http.StatusNotFound {
 		t.Errorf("status %d: %s", got.status, got.text)
 	}
-	for _, o := range []Options{{Controller: controller.Engine}, {Name: "a/b", Controller: controller.Engine}, {Name: "dnet"}} {
+	for _, o := range []Options{{Controller: controller}, {Name: "a/b", Controller: controller}, {Name: "dnet"}} {
 		if _, err := New(o); err == nil {
 			t.Errorf("%+v makes a server", o)
 		}

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/bolt"
+	"github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
@@ -32,7 +32,7 @@ type site struct {
 	folder string
 	// before is what the machine has without the plugin's networks.
 	before     string
-	controller engine.Inside
+	controller *engine.Engine
 	store      cnm.Store
 	server     *Server
 	// shared and address are for overlay networks, and zero without them.
@@ -69,7 +69,7 @@ func (s *site) start() {
 		HostNamespace: s.Host, DataDir: s.folder, ExecRoot: filepath.Join(s.folder, "run"), Shared: s.shared, Address: s.address,
 	})
 	ok(s.t, err)
-	s.controller = controller.Inside()
+	s.controller = controller
 	s.store, err = bolt.Open(filepath.Join(s.folder, "leases.db"), bolt.Options{})
 	ok(s.t, err)
 	book, err := lease.Open(context.Background(), s.store, lease.Options{})
@@ -270,7 +270,7 @@ func (s *site) leftover(container string) {
 // wantNothing fails if the controller, or the book of addresses, has something.
 func (s *site) wantNothing() {
 	s.t.Helper()
-	records := s.controller.Inside().Records()
+	records := s.controller.Records()
 	pools, err := s.server.Leases.List(context.Background())
 	if n := len(records.Networks) + len(records.Endpoints) + len(records.Sandboxes) + len(pools); n != 0 || err != nil {
 		s.t.Errorf("left are %d networks, %d endpoints, %d sandboxes, %d pools, %v", len(records.Networks), len(records.Endpoints), len(records.Sandboxes), len(pools), err)
