@@ -66,6 +66,44 @@ func TestOnlyHostFollowsItsAddress(t *testing.T) {
 	})
 }
 
+// A boot cannot tell a late address from a changed one, so the host returns when the address appears.
+func TestOnlyHostReturnsToALateAddress(t *testing.T) {
+	for name, meanwhile := range map[string]func(c *rig.Cluster, only *rig.Host){
+		"by itself": func(c *rig.Cluster, only *rig.Host) {
+			wantOpenPorts(c, "with the earlier token", only, 3, time.Minute)
+		},
+		"for a token": func(*rig.Cluster, *rig.Host) {},
+		"at a boot":   func(_ *rig.Cluster, only *rig.Host) { only.PowerOff(); only.Start() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			rig.RunDaemons(t, 1, func(c *rig.Cluster) {
+				only := form(c)[0]
+				private, public := only.Address(), netip.MustParseAddr("198.51.100.7")
+				_, err := only.Membership().Invite(c.T.Context(), time.Hour, false)
+				must(c, err)
+
+				only.PowerOff()
+				only.SetAddress(public)
+				only.MoveMember(private)
+				only.Start()
+				c.CreateNetwork("late", true)
+				c.Advance(time.Minute)
+				wantOpenPorts(c, "at the other address", only, 0, 0)
+
+				only.SetAddress(private)
+				only.MoveMember(public)
+				meanwhile(c, only)
+
+				invitation, err := only.Membership().Invite(c.T.Context(), 0, false)
+				if want := netip.AddrPortFrom(private, membership.JoinPort).String(); err != nil || invitation.Host != want {
+					c.T.Errorf("it invites hosts to %q, want %s: %v", invitation.Host, want, err)
+				}
+				wantWorking(c, "returned", only)
+			})
+		})
+	}
+}
+
 // A former peer may still run, and this machine may be a clone of the one that it knows.
 func TestHostWithAFormerPeerKeepsItsAddress(t *testing.T) {
 	rig.RunDaemons(t, 2, func(c *rig.Cluster) {

@@ -108,6 +108,9 @@ type Host struct {
 	Alone bool `json:"alone,omitempty"`
 	// Loopback is true if the host's servers listen only on loopback, because it is alone and has no valid join token.
 	Loopback bool `json:"loopback,omitempty"`
+	// Former is the address that the only host lacked at a boot, when it took Address in its place. The host returns to it if
+	// it appears, until a join token is issued for Address.
+	Former netip.Addr `json:"former,omitzero"`
 	// Known is the newest etcd membership that this host has seen. An etcd member with an older or diverged membership refuses this
 	// host's requests.
 	Known lineage.Known `json:"known,omitzero"`

@@ -77,7 +77,7 @@ func (r *reconciler) followAddress(ctx context.Context, all []members.Member) er
 		return member.Address != was.Address && member.Started && !member.Learner
 	})
 	if was.Member && !others {
-		if r.refused != address {
+		if r.refused != address && !membership.IsLocal(r.Network, was.Address) {
 			r.refused = address
 			r.Log.Error("this host is an etcd member and its address has changed: the other hosts still use the old one; "+
 				"give it the old address back, in your network settings or as a secondary address, or see: dnet doctor", "address", address, "old", was.Address)

@@ -1,11 +1,9 @@
 package manager
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/membership/members"
@@ -13,7 +11,7 @@ import (
 )
 
 // This file handles the only host of a cluster. No other machine has a reason to connect to it until it issues a join token, so
-// it listens on loopback. If it has never had a peer, no peer can mistake it for a clone either, so it may change its address.
+// it listens on loopback.
 
 // editHost changes this host's stored membership, and returns the result. It writes nothing if edit changes none of the fields
 // that this file maintains.
@@ -27,7 +25,7 @@ func (m *Manager) editHost(edit func(*membership.Host)) (*membership.Host, error
 	}
 	is := *was
 	edit(&is)
-	if is.Alone == was.Alone && is.Loopback == was.Loopback {
+	if is.Alone == was.Alone && is.Loopback == was.Loopback && is.Former == was.Former {
 		return was, nil
 	}
 
@@ -93,7 +91,7 @@ func (m *Manager) isChanging() bool {
 // listeners, so its member restarts.
 func (r *reconciler) adjustPorts(ctx context.Context) error {
 	host, server := r.state()
-	loopback := host.Alone && !r.dir.HasInvitations()
+	loopback := host.Alone && (host.Former.IsValid() || !r.dir.HasInvitations())
 	if loopback == host.Loopback {
 		return nil
 	}
@@ -156,53 +154,4 @@ func (m *Manager) awaitPorts(ctx context.Context) error {
 	case <-ctx.Done():
 		return cnm.E("open or close the cluster ports", cnm.Timeout, context.Cause(ctx))
 	}
-}
-
-// findNewAddress returns the address to which a host that has never had a peer must move, or the zero Addr if it has its old
-// address, or none yet.
-func (m *Manager) findNewAddress(host *membership.Host) netip.Addr {
-	if !host.Alone || m.dir.HadPeers() || host.Translated() {
-		return netip.Addr{}
-	}
-
-	if membership.IsLocal(m.Network, host.Address) {
-		if m.certifies(host.Address) {
-			return netip.Addr{}
-		}
-		return host.Address // an earlier move was interrupted
-	}
-
-	address := cmp.Or(m.Address, m.Network.Source())
-	if !membership.IsLocal(m.Network, address) || membership.CheckAddress(address) != nil {
-		return netip.Addr{}
-	}
-	return address
-}
-
-// followOwnAddress moves the stored membership to the result of findNewAddress, if there is one, and returns the membership.
-// The cluster's services must not be running. When they start, they update the etcd member's address and the admission.
-func (m *Manager) followOwnAddress(host *membership.Host) (*membership.Host, error) {
-	address := m.findNewAddress(host)
-	if !address.IsValid() {
-		return host, nil
-	}
-
-	moved := *host
-	moved.Address = address
-	moved.JoinServer = netip.AddrPortFrom(address, membership.JoinPort)
-	moved.Stores = []netip.AddrPort{storeEndpoint(address)}
-	if _, err := m.dir.Authority(); err != nil { // only the CA key can certify the address
-		return host, err
-	}
-	if err := m.dir.Update(moved); err != nil {
-		return host, err
-	}
-
-	const addressChanged = true
-	if err := m.dir.Renew(context.Background(), addressChanged); err != nil {
-		return host, errors.Join(err, m.dir.Update(*host))
-	}
-
-	m.Log.Info("this host's cluster address has changed", "address", address, "before", host.Address)
-	return &moved, nil
 }

@@ -179,6 +179,7 @@ func (m *Manager) release(ctx context.Context, stopSeeking func()) bool {
 	})
 	if err == nil {
 		m.Log.Info("this host is not a clone, and takes part in the cluster")
+		m.awaitFormerAddress()
 	}
 	return true
 }

@@ -112,6 +112,9 @@ type Manager struct {
 	damage []membership.Damage
 	// stops has the functions that stop the manager's goroutines.
 	stops []func()
+	// stopAwaiting stops the goroutine of awaitFormerAddress, or is nil. It is not in stops, because that goroutine restarts the
+	// others.
+	stopAwaiting func()
 }
 
 // New returns a manager that does nothing until Start.
@@ -175,6 +178,7 @@ func (m *Manager) resume() error {
 		return nil
 	}
 	_, err = m.startServices()
+	m.awaitFormerAddress()
 	return err
 }
 
@@ -225,6 +229,19 @@ func (m *Manager) startServices(flags ...string) (*localMember, error) {
 
 // Stop stops the join server, the reconciler and the etcd member. The stored membership stays.
 func (m *Manager) Stop() {
+	m.mu.Lock()
+	stopAwaiting := m.stopAwaiting
+	m.stopAwaiting = nil
+	m.mu.Unlock()
+	if stopAwaiting != nil {
+		stopAwaiting()
+	}
+
+	m.stopServices()
+}
+
+// stopServices undoes startServices, and ends a hold.
+func (m *Manager) stopServices() {
 	m.mu.Lock()
 	stops := m.stops
 	m.stops = nil
