@@ -71,12 +71,14 @@ type Replica struct {
 }
 
 // ReplicaOf returns the Replica for the endpoints of a sandbox. It is zero unless the container is a ready backend of each of
-// its services, all of these have the same Placement, and no host port leads to the container alone.
+// its services, all of these have the same Placement, and no host port leads to the container alone. A published port must also
+// lead to it. Only that shows that its load is balanced: a worker has a VIP too, but no clients, and one replica may do all the work.
 func ReplicaOf(v *View, members []*Endpoint) (out Replica) {
 	if slices.ContainsFunc(members, func(ep *Endpoint) bool { return hasOwnPort(v, ep) }) {
 		return Replica{}
 	}
 
+	isPublished := false
 	for _, ep := range members {
 		out.addresses = append(out.addresses, Addresses(ep)...)
 		if len(ep.MemberOf()) == 0 {
@@ -93,7 +95,14 @@ func ReplicaOf(v *View, members []*Endpoint) (out Replica) {
 				}
 				out.Service, out.placement = service.Names[0], placement
 			}
+			if !isPublished && len(service.Addresses) > 0 {
+				isPublished = len(PortsByBackend(v, ep.NetworkID, service)[ep.ID]) > 0
+			}
 		}
+	}
+
+	if !isPublished {
+		return Replica{}
 	}
 	return out
 }

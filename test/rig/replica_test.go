@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/test/rig"
 )
 
-// A replica of a balanced service uses only its own host's backends of another, as long as both are spread in the same way.
+// A replica of a published service uses only its own host's backends of another, as long as both are spread in the same way.
 func TestReplicaStaysOnItsHost(t *testing.T) {
 	runPorts(t, func(l portLab, one, two *rig.Host) {
 		c, ctx := l.Cluster, l.T.Context()
@@ -59,6 +59,14 @@ func TestReplicaStaysOnItsHost(t *testing.T) {
 		want("if the proxies have affinity", proxy, near, near2, far, far2)
 		update(proxies, func(s *engine.Endpoint) { s.Affinity = false })
 		want("without these options", proxy, near, near2)
+
+		ports := proxies.IngressPorts
+		update(proxies, func(s *engine.Endpoint) { s.IngressPorts = nil })
+		want("if no published port balances the proxies", proxy, near, near2, far, far2)
+		want("if no published port balances the proxies", other, near, near2, far, far2)
+		update(proxies, func(s *engine.Endpoint) { s.IngressPorts = ports })
+		want("with the port again", proxy, near, near2)
+		want("with the port again", other, far, far2)
 
 		l.stop(other)
 		want("without the other proxy", proxy, near, near2, far, far2)

@@ -220,17 +220,21 @@ func (f *Feature) describe(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, ow
 }
 
 // followReplicas rewrites the VIP rules of the containers for which a change may alter cnm.ReplicaOf, although it alters no
-// VIP's backends: when another host is upgraded, or a container gets or loses a host port.
+// VIP's backends: when another host is upgraded, a container gets or loses a host port, or a service's published ports change.
 func (f *Feature) followReplicas(v *cnm.View, c *cnm.Change) {
 	var keeping map[string]bool
 	if c.Cluster != nil {
 		keeping = cnm.HostsKeepingLocal(v)
 	}
 
+	ids := c.SandboxIDs()
+	for _, networkID := range republishedNetworks(c) {
+		ids = append(ids, sandboxesIn(v, networkID)...)
+	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	ids := c.SandboxIDs()
 	if c.Cluster != nil && !maps.Equal(keeping, f.keepingLocal) {
 		f.keepingLocal, ids = keeping, slices.Collect(maps.Keys(f.clients))
 	}
@@ -239,4 +243,24 @@ func (f *Feature) followReplicas(v *cnm.View, c *cnm.Change) {
 			f.Core.Queue.Add(kindClient, id)
 		}
 	}
+}
+
+// republishedNetworks returns the IDs of the networks in which a service or a backend, on any host, has changed its published ports.
+func republishedNetworks(c *cnm.Change) (ids []string) {
+	for _, p := range c.Endpoints {
+		if p.Was != nil && p.Is != nil && !slices.Equal(p.Was.IngressPorts, p.Is.IngressPorts) {
+			ids = append(ids, p.Is.NetworkID)
+		}
+	}
+
+	for _, p := range c.Elsewhere {
+		for _, d := range cnm.ChangedRemotes(p) {
+			if d.Was != nil && d.Is != nil && !slices.Equal(d.Was.Ports(), d.Is.Ports()) {
+				ids = append(ids, p.Is.NetworkID)
+			}
+		}
+	}
+
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
