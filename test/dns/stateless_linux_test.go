@@ -135,6 +135,16 @@ func TestStatelessInterceptAfterEngineRestart(t *testing.T) {
 	s.want(fixture.Embedded, "restarted")
 }
 
+// Every successor of a container starts with a hold.
+func TestStatelessInterceptBesideAHold(t *testing.T) {
+	s := newDockerContainer(t)
+	hold := netstate.Holds{Ports: []netstate.HeldPort{{Address: netip.MustParseAddrPort("0.0.0.0:80"), Until: time.Now().Add(time.Minute)}}}
+	fixture.OK(t, s.host.Apply(t.Context(), netstate.Diff(nil, []netstate.Part{{Namespace: s.namespace, Tables: []netstate.Table{hold}}})))
+
+	s.allowStateless()
+	s.wantNoConntrack()
+}
+
 func TestDockerRulesStayBesideOtherRules(t *testing.T) {
 	for _, command := range [][]string{{"nft", statefulFirewall}, {"iptables-nft", "-t", "nat", "-A", "POSTROUTING", "-o", "tun0", "-j", "MASQUERADE"}} {
 		s := newDockerContainer(t)

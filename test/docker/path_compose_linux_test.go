@@ -24,8 +24,9 @@ const pathProject = `services:
     image: box
     command: [sh, -c, 'httpd -f -p 80 & echo $$! >/pid; wait; exec sleep 3600']
     ports: ["${PORT}:80"]
-  db: {image: box, command: [sleep, "3600"]}
-  worker: {image: box, command: [sleep, "3600"]}
+    environment: {RELEASE: "${RELEASE}"}
+  db: {image: box, command: [sleep, "3600"], environment: {RELEASE: "${RELEASE}"}}
+  worker: {image: box, command: [sleep, "3600"], environment: {RELEASE: "${RELEASE}"}}
   remote: {image: box, command: [sleep, "3600"]}
 `
 
@@ -57,10 +58,13 @@ type composeHost struct {
 	b *testing.B
 }
 
-// up deploys the project under a name, with Docker Compose or with dnet compose.
+// up deploys the project under a name, with Docker Compose or with dnet compose. It then replaces the containers by a second
+// release, because that is what users run nearly all the time.
 func (h composeHost) up(command, project string, port uint16) {
 	ok(h.b, h.Write(project+"/compose.yaml", pathProject))
-	h.Run(h.b, fmt.Sprintf("cd /var/lib/%s; HOME=/var/lib PORT=%d %s up --detach", project, port, command))
+	for release := range 2 {
+		h.Run(h.b, fmt.Sprintf("cd /var/lib/%s; HOME=/var/lib PORT=%d RELEASE=%d %s up --detach", project, port, release, command))
+	}
 }
 
 // routes returns the paths of a project, whose client outside is the test's own namespace.

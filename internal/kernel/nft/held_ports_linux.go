@@ -20,6 +20,10 @@ const (
 	loopbackIndex = 1
 )
 
+// HoldsTable names the table of [HeldPorts] in a container. It makes connections wait while the container is being replaced, or
+// does not listen yet.
+const HoldsTable = "libnetwork-replacing"
+
 // HeldPorts is a [netstate.Holds] table in the calling thread's namespace.
 type HeldPorts struct {
 	Table string

@@ -152,8 +152,12 @@ func (i Intercept) ReplaceNAT() (replaced bool, closeSocket func() error, err er
 	return replaced, closeSocket, err
 }
 
+// isOtherTable reports whether a table may depend on Docker's NAT rules or on conntrack. A hold's table, with which every
+// successor of a container starts, does neither.
 func (i Intercept) isOtherTable(table *nftables.Table) bool {
-	return !slices.ContainsFunc([]*nftables.Table{dockerNAT(), standInTable(), i.layout().table}, func(known *nftables.Table) bool {
+	holds := HeldPorts{Table: HoldsTable}.layout().table
+
+	return !slices.ContainsFunc([]*nftables.Table{dockerNAT(), standInTable(), i.layout().table, holds}, func(known *nftables.Table) bool {
 		return table.Name == known.Name && table.Family == known.Family
 	})
 }
