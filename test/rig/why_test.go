@@ -16,7 +16,7 @@ func TestWhyConnectsForNoWorker(t *testing.T) {
 	runSite(t, func(s *site) {
 		httpserver.New(httpserver.Options{
 			Engine: s.admin.Engine,
-			ExplainShared: func(_ context.Context, q httpapi.Question) (out httpapi.Explanation, _ error) {
+			ExplainShared: func(_ context.Context, q httpapi.Question, _ bool) (out httpapi.Explanation, _ error) {
 				if q.Connect == nil || *q.Connect {
 					out.Tried = 1
 				}

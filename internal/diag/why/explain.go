@@ -79,6 +79,8 @@ type question struct {
 	httpapi.Question
 	forward    Forward
 	sharedOnly bool
+	// fromWorker is true if a worker has asked, which may not make this host send test packets.
+	fromWorker bool
 	// isRepeated is true for the trace of one of the destination's further addresses.
 	isRepeated bool
 }
@@ -102,7 +104,7 @@ func walkForQuestion(ctx context.Context, o diag.Options, q question, protocol n
 	w.names = e.View().Names
 	w.remoteEndpoints = e.Elsewhere
 	w.unusableNetworks = diag.RefusedNetworks(e)
-	w.SharedOnly = q.sharedOnly
+	w.SharedOnly, w.forWorker = q.sharedOnly, q.fromWorker
 	return w, nil
 }
 

@@ -17,8 +17,11 @@ var errLocalOnly = cnm.E("", cnm.Forbidden,
 // AnswerShared is Answer for a request from another host, which could be a worker. It looks up container names on
 // cluster networks only. It returns a Forbidden error if the packet is for a container that is on no cluster network,
 // directly or through a published port.
-func AnswerShared(ctx context.Context, o diag.Options, q httpapi.Question) (httpapi.Explanation, error) {
-	return explain(ctx, o, question{Question: q, sharedOnly: true})
+//
+// An administrator host's question gets the same test packets as a question on this host, so that both get the same verdict. A
+// worker's question gets none that leave the cluster's networks.
+func AnswerShared(ctx context.Context, o diag.Options, q httpapi.Question, fromWorker bool) (httpapi.Explanation, error) {
+	return explain(ctx, o, question{Question: q, sharedOnly: true, fromWorker: fromWorker})
 }
 
 // onClusterNetwork reports whether the endpoint belongs to a cluster network.

@@ -14,7 +14,7 @@ import (
 func ExplainUnknownNameShared(
 	ctx context.Context, o diag.Options, from *cnm.Sandbox, name, resolvConf string,
 ) (httpapi.Explanation, error) {
-	q := question{Question: httpapi.Question{To: name, Port: 80}, sharedOnly: true}
+	q := question{Question: httpapi.Question{To: name, Port: 80}, sharedOnly: true, fromWorker: true}
 	w, err := walkForQuestion(ctx, o, q, netstate.TCP)
 	if err != nil {
 		return httpapi.Explanation{}, err

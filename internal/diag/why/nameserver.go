@@ -25,7 +25,7 @@ func (l nameLookup) checkUpstreamServers(ctx context.Context, resolvConf []byte)
 		l.trace.drop(l.packet.describeSender(), obstacle.What, obstacle.Fix)
 		return false
 	}
-	if l.SharedOnly { // skip the test for another host's question
+	if l.forWorker {
 		return true
 	}
 

@@ -110,7 +110,11 @@ func (oc outboundCheck) checkGatewayARP(e *engine.Engine) bool {
 // A failed test stops the packet, or makes the outcome doubtful if its cause may spare other destinations.
 func (oc outboundCheck) confirmOutbound(ctx context.Context, o diag.Options) {
 	e := o.Engine
-	if oc.trace.outcome.end != leftHost || oc.SharedOnly { // skip the tests for another host's question
+	if oc.trace.outcome.end != leftHost {
+		return
+	}
+	if oc.forWorker {
+		oc.trace.doubt(diag.PlaceHost, "the way out is not tested for a worker's question", "ask on that host, or on an administrator host")
 		return
 	}
 	if !oc.checkGatewayARP(e) {

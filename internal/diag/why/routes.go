@@ -103,7 +103,7 @@ func (w *walk) dropIfOnForeignBridge(route survey.Route) bool {
 	link, _ := w.Machine.Host.Link(route.Link)
 	i := slices.IndexFunc(link.Addresses, func(p netip.Prefix) bool { return p.Contains(w.packet.destination) })
 	inBridgeSubnet := link.Kind == string(netstate.Bridge) && i >= 0
-	if !inBridgeSubnet || w.SharedOnly { // another host's question gets no ARP probe
+	if !inBridgeSubnet || w.forWorker {
 		return false
 	}
 

@@ -27,6 +27,9 @@ type snapshot struct {
 	// options are not set in the trace of a packet that another host sends here.
 	options diag.Options
 
+	// forWorker is true if a worker has asked. Its question gets no ARP probes and no DNS queries to outside servers.
+	forWorker bool
+
 	// names returns the DNS names of a network's containers and services, on all hosts.
 	names func(networkID string) cnm.Names
 	// remoteEndpoints returns the endpoints that other hosts have in a network. It returns none in the trace of a

@@ -174,7 +174,7 @@ func (l nameLookup) dropIfOnlyInternal(name string, resolvConfServers []netip.Ad
 }
 
 // stopIfUnknownBareName ends the trace for a name without a dot, unless the sender's name servers resolve it, for
-// example through a search domain. It reports whether it ended the trace. Another host's question gets no query, so its
+// example through a search domain. It reports whether it ended the trace. A worker's question gets no query, so its
 // outcome is unknown if the sender has a search domain.
 func (l nameLookup) stopIfUnknownBareName(ctx context.Context, name string, resolvConf []byte) bool {
 	if strings.Contains(name, ".") {
@@ -187,14 +187,14 @@ func (l nameLookup) stopIfUnknownBareName(ctx context.Context, name string, reso
 
 	domains := resolvconf.Parse(resolvConf).Search
 	hasSearchDomain := slices.ContainsFunc(domains, func(domain string) bool { return domain != "." })
-	if l.SharedOnly && hasSearchDomain {
+	if l.forWorker && hasSearchDomain {
 		what := fmt.Sprintf("no container on its networks is named %q, "+
-			"and its search domains are tried only for a question on its own host%s", name, l.suggestNames(name))
+			"and its search domains are not tried for a worker's question%s", name, l.suggestNames(name))
 		l.trace.markUntraceable(l.packet.describeSender(), what, l.lookUpAdvice(name))
 		return true
 	}
 
-	if servers := diag.ServersIn(resolvConf); len(servers) > 0 && !l.SharedOnly {
+	if servers := diag.ServersIn(resolvConf); len(servers) > 0 && !l.forWorker {
 		// An error gives the client no address either.
 		addresses, _ := l.lookUpInDomains(ctx, servers[0], name, domains)
 		if len(addresses) > 0 {

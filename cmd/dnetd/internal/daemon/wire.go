@@ -58,8 +58,8 @@ func (d *daemon) handler(s *session) *httpserver.Server {
 		Explain: func(ctx context.Context, q httpapi.Question, forward why.Forward) (httpapi.Explanation, error) {
 			return why.Answer(ctx, o, q, forward)
 		},
-		ExplainShared: func(ctx context.Context, q httpapi.Question) (httpapi.Explanation, error) {
-			return why.AnswerShared(ctx, o, q)
+		ExplainShared: func(ctx context.Context, q httpapi.Question, fromWorker bool) (httpapi.Explanation, error) {
+			return why.AnswerShared(ctx, o, q, fromWorker)
 		},
 		Reach: func(ctx context.Context, hosts []httpapi.ReachHost) (httpapi.ClusterReach, error) {
 			return diag.Reach(ctx, o, hosts)
