@@ -9,7 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/docker/libnetwork/internal/engine"
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/datastore/memory"
+	impl "github.com/docker/libnetwork/internal/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/storeserver"
 )
@@ -36,7 +38,7 @@ func TestExample(t *testing.T) {
 	etcd := storeserver.Etcd(t, nil)
 	var log kerneltest.Log
 
-	start := func(name, namespace, address string) (*engine.Engine, *engine.Container) {
+	start := func(name, namespace, address string) *engine.Container {
 		check(t, kerneltest.Do(namespace, exec.Command("nft", dropPlaintext).Run))
 		e, err := joinCluster(ctx, engine.Config{
 			DataDir: t.TempDir(), ExecRoot: t.TempDir(), HostNamespace: namespace, Address: netip.MustParseAddr(address),
@@ -49,9 +51,9 @@ func TestExample(t *testing.T) {
 		check(t, err)
 		t.Cleanup(func() { check(t, backend.Delete(context.Background())) })
 		kerneltest.Serve(t, backend.Namespace(), name, 80)
-		return e, backend
+		return backend
 	}
-	e, blue := start("blue", lan.Host, kerneltest.HostIPv4)
+	blue := start("blue", lan.Host, kerneltest.HostIPv4)
 	start("green", lan.Neighbor, kerneltest.NeighborIPv4)
 
 	// The first host learns of the second backend in the background, and then balances over both.
@@ -61,9 +63,21 @@ func TestExample(t *testing.T) {
 	if err := blue.Command(limited, "bash", "-c", reachGreen).Run(); err != nil {
 		t.Errorf("the service never answered from the other host: %v\n%s", err, log.String())
 	}
+}
 
-	overlay := engine.WithDriver("overlay")
-	_, err := e.EnsureNetwork(ctx, "chosen", overlay, engine.WithOption("encrypted", "false"))
+func TestOverlaysAreEncryptedByDefault(t *testing.T) {
+	kerneltest.NeedWireGuard(t)
+	ctx := t.Context()
+	var log kerneltest.Log
+	e, err := impl.Open(ctx, impl.Config{
+		DataDir: t.TempDir(), ExecRoot: t.TempDir(), HostNamespace: kerneltest.NewLan(t).Host, Address: netip.MustParseAddr(kerneltest.HostIPv4),
+		Shared: memory.New(), Log: slog.New(slog.NewTextHandler(&log, nil)),
+	})
+	check(t, err)
+	defer e.Close()
+
+	overlay := impl.WithDriver("overlay")
+	_, err = e.EnsureNetwork(ctx, "chosen", overlay, impl.WithOption("encrypted", "false"))
 	check(t, err)
 	unchosen, err := e.EnsureNetwork(ctx, "unchosen", overlay)
 	check(t, err)
@@ -72,14 +86,14 @@ func TestExample(t *testing.T) {
 	}
 
 	// An earlier release, or the legacy API, has created this one.
-	_, err = e.CreateNetwork(ctx, engine.Network{Name: "unaware", Driver: "overlay", EnableIPv4: true})
+	_, err = e.CreateNetwork(ctx, impl.Network{Name: "unaware", Driver: "overlay", EnableIPv4: true})
 	check(t, err)
 	_, err = e.EnsureNetwork(ctx, "unaware", overlay)
 	check(t, err)
 	if text := log.String(); strings.Count(text, "is not encrypted") != 1 || !strings.Contains(text, "network=unaware") {
 		t.Errorf("want one warning, for the existing network without a choice:\n%s", text)
 	}
-	if _, err := e.EnsureNetwork(ctx, "unaware", overlay, engine.WithEncryption()); !errors.Is(err, engine.Exists) {
+	if _, err := e.EnsureNetwork(ctx, "unaware", overlay, impl.WithEncryption()); !errors.Is(err, impl.Exists) {
 		t.Errorf("asking for encryption of a plaintext network: got %v", err)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"os"
 
 	_ "github.com/docker/libnetwork/encryption"
-	"github.com/docker/libnetwork/internal/engine"
+	"github.com/docker/libnetwork/engine"
 	_ "github.com/docker/libnetwork/stores/etcd"
 )
 

@@ -213,6 +213,22 @@ func (v *View) Sandboxes() []*Sandbox {
 	return out
 }
 
+// SandboxOf returns the sandbox of the container with the given ID, or nil.
+func (v *View) SandboxOf(containerID string) *Sandbox {
+	isWanted := func(s *Sandbox) bool { return s.ContainerID == containerID }
+	if s, ok := pendingRecord(v.changes, func(c *Change) []Pair[Sandbox] { return c.Sandboxes }, isWanted); ok {
+		return s
+	}
+
+	v.records.mu.RLock()
+	defer v.records.mu.RUnlock()
+	sorted := v.records.byContainer
+	if i, found := slices.BinarySearchFunc(sorted, containerID, func(s *Sandbox, id string) int { return cmp.Compare(s.ContainerID, id) }); found {
+		return sorted[i]
+	}
+	return nil
+}
+
 // NetworkByName returns the network with the given name, or nil.
 func (v *View) NetworkByName(name string) *Network {
 	if n, ok := pendingRecord(v.changes, func(c *Change) []Pair[Network] { return c.Networks }, func(n *Network) bool { return n.Name == name }); ok {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
@@ -23,21 +24,11 @@ func (e *Engine) Cluster() Cluster { return Cluster{e} }
 
 // Types for clusters that an external manager runs.
 type (
-	// ClusterProvider is the manager. It supplies this host's membership status and addresses, by these methods:
-	//
-	//	IsManager(), IsAgent()                                           bool
-	//	GetListenAddress(), GetAdvertiseAddress(), GetDataPathAddress()  string
-	//	GetRemoteAddressList()                                           []string
-	//	Watch(ctx, changed func())  // calls changed when a result may have changed, until ctx is done
+	// ClusterProvider is the manager. It supplies this host's membership status and addresses.
 	ClusterProvider = cluster.Provider
 	// ClusterKey is a key that the hosts share: its Secret, and the logical Time that orders keys by age.
-	//
-	//	Time     uint64
-	//	Secret   []byte
 	ClusterKey = cluster.Key
 	// ClusterPeer is the Name and IP of a host that participates in a network.
-	//
-	//	Name, IP   string
 	ClusterPeer = cnm.Peer
 )
 
@@ -83,11 +74,6 @@ func (e Cluster) Matched(ctx context.Context) error {
 }
 
 // ClusterHost describes one of the hosts that share a cluster store.
-//
-//	ID, Name, Release   string
-//	Address             netip.Addr  // its tunnel endpoint
-//	Endpoints           int         // how many it has on cluster networks
-//	Networks            []string    // the IDs of those networks
 type ClusterHost = cluster.Host
 
 // Hosts returns the hosts that share this host's cluster store, sorted by name.
@@ -111,6 +97,20 @@ func (e Cluster) RemoveHost(ctx context.Context, h ClusterHost, force bool) erro
 		err = e.Agent.RemoveHost(ctx, h, force)
 	}
 	return cnm.Wrap(fmt.Sprintf("remove host %q", cmp.Or(h.Name, ShortID(h.ID))), err)
+}
+
+// RemoveHostByID is like RemoveHost, for the host with the given engine ID. It judges by the host's current record.
+func (e Cluster) RemoveHostByID(ctx context.Context, id string, force bool) error {
+	hosts, err := e.Hosts(ctx)
+	if err != nil {
+		return err
+	}
+
+	i := slices.IndexFunc(hosts, func(h ClusterHost) bool { return h.ID == id })
+	if i < 0 {
+		return cnm.E(fmt.Sprintf("remove host %q", ShortID(id)), cnm.NotFound, errors.New("the cluster has no such host"))
+	}
+	return e.RemoveHost(ctx, hosts[i], force)
 }
 
 // releaseWait is how long to wait for this host to learn that another host has released a name or address.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,8 @@ import (
 type Cmd struct {
 	*exec.Cmd
 	at enter.Place
+	// refusal says why the container cannot run commands. Unlike Err, a caller cannot clear it.
+	refusal error
 }
 
 // Command returns a command that runs a host executable in the container's network namespace, with the container's
@@ -36,17 +39,36 @@ func (c *Container) Command(ctx context.Context, name string, args ...string) *C
 			cmd.at.Files[target] = source
 		}
 	}
-	if err := c.engine.needLinux("network namespaces"); err != nil {
-		cmd.Err = cnm.Wrap(fmt.Sprintf("run %q in container %q", name, c.ID()), err)
+
+	err := c.engine.needLinux("network namespaces")
+	if err == nil && !sb.Namespace.Entered() && sb.Namespace.Kind != HostNamespace {
+		err = cnm.E("", Forbidden, errors.New("it has no network namespace yet"))
 	}
-	if !sb.Namespace.Entered() && sb.Namespace.Kind != HostNamespace && cmd.Err == nil {
-		cmd.Err = cnm.E(fmt.Sprintf("run %q in container %q", name, c.ID()), Forbidden, errors.New("it has no network namespace yet"))
-	}
+	cmd.refusal = cnm.Wrap(fmt.Sprintf("run %q in container %q", name, c.ID()), err)
+	cmd.Err = cmp.Or(cmd.refusal, cmd.Err, errOutside)
 	return cmd
 }
 
+// errOutside is the embedded command's Err, except while Cmd.Start runs. It makes the embedded command's own methods fail,
+// which would start the process on the host's network.
+var errOutside = cnm.E("run a command", Invalid, errors.New("the embedded exec.Cmd would run outside the container; "+
+	"call Start, Run or Output of the engine.Cmd"))
+
 // Start starts the command and does not wait for it to exit.
-func (c *Cmd) Start() error { return enter.Start(c.at, c.Cmd) }
+func (c *Cmd) Start() (err error) {
+	if c.refusal != nil {
+		return c.refusal
+	}
+	if c.Err != nil && c.Err != errOutside { //nolint:errorlint // errors.Is would match any error of its kind
+		return c.Err
+	}
+
+	c.Err = nil
+	if err = enter.Start(c.at, c.Cmd); err != nil {
+		c.Err = errOutside
+	}
+	return err
+}
 
 // Run starts the command and waits for it to exit.
 func (c *Cmd) Run() error {

@@ -147,18 +147,9 @@ type Pool struct {
 type Store = cnm.Store
 
 // SocketStore keeps containers' DNS sockets open while no engine is running.
-//
-//	Keep(sandboxID, packets, streams)   error                           // stores a net.PacketConn and a net.Listener
-//	Take(sandboxID)                     (net.PacketConn, net.Listener)  // those of an earlier process, or nil
-//	Remove(sandboxID)                   error
 type SocketStore = cnm.SocketStore
 
 // PluginOptions configures plugin discovery and timeouts.
-//
-//	SocketFolders   []string       // searched for NAME.sock; the default is /run/docker/plugins
-//	SpecFolders     []string       // searched for NAME.spec and NAME.json; the defaults are Docker's
-//	CallTimeout     time.Duration  // zero means 30 seconds
-//	RetryFor        time.Duration  // for failed connections; zero means 30 seconds, negative never
 type PluginOptions = plugin.Options
 
 // Membership tracks the nodes of a cluster. See OpenNodes.

@@ -66,10 +66,8 @@ func (e *Engine) AddContainer(ctx context.Context, id string, options ...Contain
 // Container returns the container with the given ID, or a NotFound error. It also finds containers added by an earlier
 // engine with the same data directory.
 func (e *Engine) Container(id string) (*Container, error) {
-	for _, c := range e.Containers() {
-		if c.ID() == id {
-			return c, nil
-		}
+	if sb := e.View().SandboxOf(id); sb != nil {
+		return &Container{engine: e, sandbox: sb}, nil
 	}
 	return nil, cnm.E(fmt.Sprintf("container %q", id), NotFound, errors.New("not found; create it with AddContainer"))
 }

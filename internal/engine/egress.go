@@ -7,21 +7,8 @@ import (
 // Types for egress policies. An egress policy is a Policy whose Egress field is set.
 type (
 	// Egress lists the destinations that the containers selected by a policy may connect to.
-	//
-	//	Allow      []Destination  // empty allows none
-	//	Audit      bool           // log instead of dropping
-	//	KeepOpen   time.Duration  // how long a name's address stays allowed; zero means 5 minutes
 	Egress = cnm.Egress
 	// Destination is one target that an egress policy allows.
-	//
-	//	Everything   bool
-	//	Prefix       netip.Prefix
-	//	Name         string             // a DNS name, such as "*.example.org"
-	//	Lookup       bool               // allows only queries for that name
-	//	Labels       map[string]string  // containers with all these labels
-	//	Service      string             // a service's backends
-	//	Network      string             // of those containers; empty means the policy's
-	//	Ports        PolicyPorts        // zero allows all
 	Destination = cnm.Destination
 )
 

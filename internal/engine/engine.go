@@ -1,52 +1,9 @@
-// Package engine creates container networks and attaches containers to them. New programs should start here.
+// Package engine assembles the core, the drivers and the features into the engine of one host, and implements its operations.
+// The daemon, the plugins, diagnosis and the original's API use it directly. The public package engine wraps it, with types
+// of its own.
 //
-//	e, err := engine.Open(ctx, engine.Config{})
-//	web, err := e.EnsureNetwork(ctx, "web", engine.WithSubnet("10.88.0.0/24"))
-//	www, err := e.AddContainer(ctx, "www", engine.WithNetwork(web), engine.Publish("8080:80"))
-//	err = www.Command(ctx, "python3", "-m", "http.server", "-d", "/srv/www", "80").Run()
-//
-// # First steps
-//
-// Most programs need only these names:
-//
-//   - [Open] returns the [Engine] of this host, configured by [Config]. [Engine.Close] releases it.
-//   - [Engine.EnsureNetwork] creates or finds a [Network], with options such as [WithSubnet], [WithIPv6] and
-//     [WithInternal]. [Engine.DeleteNetwork] removes it.
-//   - [Engine.AddContainer] creates a [Container], with options such as [WithNetwork] and [Publish].
-//     [Engine.Container] finds it again, and [Container.Delete] removes it.
-//   - [Container.Command] runs a process in it. [Container.Addresses] and [Container.Ports] tell what it was given.
-//   - [Container.Connect] and [Container.Disconnect] change its networks.
-//
-// # Further tasks
-//
-//   - Balance connections: [WithService], [PublishService], [Engine.Services], [Engine.DrainMember].
-//   - Restrict traffic: [WithEndpointLabel], [NewPolicy], [NewEgressPolicy], [Engine.CreatePolicy].
-//   - Observe and repair: [Engine.Events], [Engine.View], [Engine.Statistics], [Engine.Repair].
-//   - Share networks between hosts: [OpenStore], [WithEncryption], [Engine.Cluster].
-//   - Add a driver of your own: serve Docker's plugin protocol on NAME.sock in a directory of [PluginOptions], and pass
-//     NAME to [WithDriver], whose example does that.
-//
-// [Inside] and the other names marked "for use within this module only" serve the daemon. Ignore them.
-//
-// # Several hosts
-//
-// Import the packages stores/etcd and encryption for their side effects, and run this on each host. Containers on all
-// hosts then reach the backends under the name "web". Package encryption has the whole program as its example.
-//
-//	shared, err := engine.OpenStore("etcd", "192.0.2.1:2379", engine.StoreOptions{TLS: tlsConfig})
-//	e, err := engine.Open(ctx, engine.Config{Shared: shared})
-//	shop, err := e.EnsureNetwork(ctx, "shop", engine.WithDriver("overlay"), engine.WithEncryption())
-//	backend, err := e.AddContainer(ctx, name, engine.WithNetwork(shop, engine.WithService("web")))
-//
-// # Records, concurrency and errors
-//
-// Networks and containers created by an [Engine] outlive the process, and the next engine opened on the same data
-// directory restores them. Their state is kept in immutable records that hold both the requested settings and the
-// allocated resources: a [Network], a [Sandbox] for each container's network stack, and an [Endpoint] for each
-// attachment of a container to a network.
-//
-// All methods are safe for concurrent use. Their context limits how long they wait for other operations and for
-// plugins; it does not interrupt a rollback. Test errors with errors.Is and an error kind, such as [NotFound].
+// Its methods return the records of package cnm, which are shared and must not be modified. All methods are safe for
+// concurrent use.
 package engine
 
 import (
@@ -87,104 +44,35 @@ import (
 	"github.com/docker/libnetwork/internal/util/opstats"
 )
 
-// Network is the stored record of a network: its requested settings and allocated subnets. Callers read these fields:
-//
-//	ID, Name, Driver         string
-//	Created                  time.Time
-//	Labels, Options          map[string]string  // Options are the driver's
-//	EnableIPv4, EnableIPv6   bool
-//	Internal                 bool               // no connection to the outside
-//	Subnets4, Subnets6       []Subnet           // what was allocated
-//	Policies                 []Policy           // sorted by name
+// Network is the stored record of a network: its requested settings and allocated subnets.
 type Network = cnm.Network
 
-// Endpoint is the record of an endpoint: a name and addresses on a network. Callers read these fields:
-//
-//	ID, Name, NetworkID   string
-//	SandboxID             string             // empty while it is in no sandbox
-//	Labels                map[string]string  // policies select by them
-//	IPv4, IPv6            netip.Prefix       // with the subnet's prefix length; zero if none
-//	Gateway4, Gateway6    netip.Addr
-//	MAC                   fmt.Stringer
-//	Interface             string             // its name in the container
-//	MyAliases             []string           // further DNS names
-//	Service               string             // the service that it is a backend of
-//	Published             []PortBinding      // with the host ports that were reserved
+// Endpoint is the record of an endpoint: a name and addresses on a network.
 type Endpoint = cnm.Endpoint
 
-// Sandbox is the record of a container's network stack. Callers read these fields:
-//
-//	ID, ContainerID             string
-//	Namespace                   Namespace      // its Path is the network namespace
-//	Hostname                    string
-//	HostsPath, ResolvConfPath   string         // files to mount at /etc/hosts and /etc/resolv.conf
-//	DNS                         []string       // upstream servers; empty means the host's
-//	PortBindings                []PortBinding  // as requested; see Endpoint.Published
+// Sandbox is the record of a container's network stack.
 type Sandbox = cnm.Sandbox
 
 // View gives read-only access to an engine's records. A lookup returns nil if there is no such record.
-//
-//	Network(id), NetworkByName(name)   *Network
-//	Endpoint(id)                       *Endpoint
-//	Sandbox(id)                        *Sandbox
-//	Networks()                         []*Network   // sorted by name
-//	Sandboxes()                        []*Sandbox   // sorted by container ID
-//	Endpoints()                        []*Endpoint
-//	EndpointsOf(networkID)             []*Endpoint  // sorted by name
-//	Members(sandboxID)                 []*Endpoint  // in the order in which they joined
-//
-// Its other methods are for use within this module only.
 type View = cnm.View
 
 // Components of records.
 type (
 	// Subnet is a subnet that was allocated to a network.
-	//
-	//	Pool      struct                 // its Prefix is the subnet
-	//	Gateway   netip.Prefix           // zero if there is none
-	//	Aux       map[string]netip.Addr  // reserved addresses, by name
 	Subnet = cnm.Subnet
 	// Plan holds the properties that a driver derives from a network's options, such as Encrypted.
-	//
-	//	Tunnel      bool  // an overlay network
-	//	Encrypted   bool  // with WireGuard
-	//	Multicast   bool  // multicast reaches all hosts
-	//	Internal    bool  // the driver makes the network internal
 	Plan = cnm.Plan
 	// PortRange is the ports from First to Last.
-	//
-	//	First, Last   uint16
 	PortRange = netstate.PortRange
 	// Namespace describes the network namespace of a sandbox. The zero value asks the engine to create one.
-	//
-	//	Kind   string type  // empty, or a constant such as Given
-	//	Path   string       // the namespace's file
 	Namespace = cnm.Namespace
 	// IPAMConfig is the address configuration requested for a network.
-	//
-	//	Driver         string             // empty means the built-in one
-	//	AddressSpace   string             // empty means the driver's default
-	//	Options        map[string]string  // for the IPAM driver
-	//	IPv4, IPv6     []PoolConfig       // empty means one automatic subnet
 	IPAMConfig = cnm.IPAMConfig
 	// PoolConfig requests one subnet for a network.
-	//
-	//	Pool      netip.Prefix           // the subnet; 0.0.0.0/26 means any free /26
-	//	SubPool   netip.Prefix           // the range for automatic addresses; zero means all
-	//	Gateway   netip.Addr             // zero leaves the choice to the drivers
-	//	Aux       map[string]netip.Addr  // addresses that no container gets, by any name
 	PoolConfig = cnm.PoolConfig
 	// PortBinding publishes a container port on the host.
-	//
-	//	Protocol        uint8       // TCP, UDP or SCTP
-	//	Port, PortEnd   uint16      // the container's port, and the end of a range or zero
-	//	HostIP          netip.Addr  // zero means the default, usually all addresses
-	//	HostPort        uint16      // zero means any free port
-	//	HostPortEnd     uint16      // if not zero, one free port up to this one is chosen
 	PortBinding = cnm.PortBinding
 	// HostEntry is a line of a container's hosts file.
-	//
-	//	Name, IP   string
 	HostEntry = cnm.HostEntry
 )
 

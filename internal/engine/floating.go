@@ -12,22 +12,10 @@ import (
 // hosts; see PortBinding.Floating.
 type (
 	// FloatingAddress describes a floating address and the host that it is currently assigned to.
-	//
-	//	Address           netip.Addr
-	//	Services          []FloatingService
-	//	HostID, Host      string             // the holder's ID and name; empty if none is known
-	//	Problem, Fault    string             // why there is no holder, and why it may not serve
-	//	Routed, Pending   bool               // a command moves it, and has not succeeded yet
 	FloatingAddress = floating.Status
 	// FloatingService names a service that is published at a floating address.
-	//
-	//	NetworkID, Name   string
 	FloatingService = floating.Service
 	// RoutedAddress is a floating address that a command routes to its holder; see Config.RoutedAddresses.
-	//
-	//	Address   netip.Addr
-	//	Command   []string       // an idempotent program's absolute path, and its arguments
-	//	Timeout   time.Duration  // zero means 30 seconds
 	RoutedAddress = cnm.RoutedAddress
 )
 

@@ -38,10 +38,6 @@ func (e *Engine) IngressTrouble() error { return e.core.Queue.Err(nodeport.Kind,
 type PortConflict = nodeport.Conflict
 
 // PortClaim is a service's place in the queue for published ports; see Endpoint.PortClaims.
-//
-//	Protocol      uint8
-//	First, Last   uint16  // host ports
-//	Waiting       bool    // another service holds them
 type PortClaim = cnm.PortClaim
 
 // PortConflicts returns the published ports that services wait for. A port stays with the service that published it first.

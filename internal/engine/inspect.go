@@ -20,37 +20,16 @@ import (
 	"github.com/docker/libnetwork/internal/util/opstats"
 )
 
-// Event reports something that has happened to a network, endpoint or sandbox, or to the engine. It has these fields:
-//
-//	Sequence               uint64     // increases by one with each event
-//	Time                   time.Time
-//	Type, Action           string     // of their own types; see NetworkEvent and EventCreate
-//	ID, Name               string     // of the object; a sandbox's Name is its container ID
-//	Network, NetworkID     string     // of an endpoint
-//	SandboxID, Container   string     // that an endpoint joined or left
-//	Detail                 string     // for people
+// Event reports something that has happened to a network, endpoint or sandbox, or to the engine.
 type Event = event.Event
 
 // Types returned by the engine's inspection methods.
 type (
 	// Resolution describes how a DNS name resolves in a sandbox.
-	//
-	//	Known       bool              // the name is answered locally
-	//	Addresses   []netip.Addr      // the answer to a forward lookup
-	//	Name        string            // the answer to a reverse lookup
-	//	Networks    []string          // in which the name resolves
-	//	Servers     []netip.AddrPort  // upstream servers for other names
 	Resolution = dns.Resolution
 	// Difference is a mismatch between the kernel state and the records.
-	//
-	//	Subject   string    // the affected object
-	//	Changes   []string  // the kernel changes that fix it
 	Difference = core.Difference
 	// Part is the kernel state that one network, endpoint or sandbox owns in one network namespace.
-	//
-	//	Owner                  string  // such as "network/ID"
-	//	Namespace              string  // its path; empty for the host
-	//	Links, Addrs, Routes   slices  // their elements can be printed
 	Part = netstate.Part
 )
 
@@ -95,20 +74,8 @@ func (e *Engine) Resolve(sandboxID, name string) (Resolution, error) {
 // Types returned by AddressUse.
 type (
 	// SubnetUse describes the address usage of one subnet.
-	//
-	//	Pool, Range   netip.Prefix     // the subnet, and its part for automatic addresses
-	//	Gateway       netip.Addr
-	//	Holders       []AddressHolder  // sorted by address
-	//	Available     uint64           // free addresses
-	//	Known         bool             // the IPAM driver reports that number
 	SubnetUse = address.SubnetUse
 	// AddressHolder identifies the gateway, auxiliary address or endpoint that uses an allocated IP address.
-	//
-	//	Address     netip.Addr
-	//	Kind        string      // "gateway", "auxiliary" or "endpoint"
-	//	Name, ID    string
-	//	Container   string      // only for endpoints on this host
-	//	Host        string      // an engine's ID; empty for this host
 	AddressHolder = address.Holder
 )
 

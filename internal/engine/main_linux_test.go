@@ -1,22 +1,19 @@
 package engine_test
 
 import (
-	"flag"
-	"fmt"
-	"os"
+	"os/exec"
 	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
-func TestMain(m *testing.M) {
-	if os.Geteuid() != 0 {
-		// Unlike a test, an example cannot skip itself.
-		fmt.Println("examples need root, to make network namespaces: they are left out")
-		flag.Parse()
-		if err := flag.Set("test.skip", "^Example"); err != nil {
-			panic(err)
-		}
-	}
-	kerneltest.Main(m)
+func TestMain(m *testing.M) { kerneltest.Main(m) }
+
+func outputIn(namespace string, arguments ...string) (out []byte, err error) {
+	command := exec.Command(arguments[0], arguments[1:]...)
+	err = kerneltest.Do(namespace, func() error {
+		out, err = command.CombinedOutput()
+		return err
+	})
+	return out, err
 }

@@ -9,20 +9,9 @@ import (
 // Types for clusters that are run by an external manager, such as Docker Swarm.
 type (
 	// Managed describes an externally managed cluster that this host has joined.
-	//
-	//	Plugin              string           // looks up the cluster's networks and addresses
-	//	Address             netip.Addr       // this host's
-	//	Managers            []netip.Addr     // the hosts through which to join
-	//	Port                uint16           // for VXLAN; zero means 4789
-	//	Keys, NetworkKeys   []ClusterKey     // for gossip, and for IPsec
-	//	Ingress             *ManagedIngress  // nil if there is none
 	Managed = managed.Config
 	// ManagedIngress describes the cluster's ingress network, which carries connections to ports published on all
 	// hosts.
-	//
-	//	ID, Name   string
-	//	Address    netip.Prefix       // of this host's load balancer
-	//	Options    map[string]string  // for the overlay driver
 	ManagedIngress = managed.Ingress
 )
 

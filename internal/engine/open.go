@@ -266,10 +266,8 @@ func (e opening) serveSetKey() {
 		return
 	}
 	set := func(ctx context.Context, r setkey.Request) error {
-		for _, sb := range e.View().Sandboxes() {
-			if sb.ContainerID == r.ContainerID {
-				return e.SetNamespace(ctx, sb, r.Key)
-			}
+		if sb := e.View().SandboxOf(r.ContainerID); sb != nil {
+			return e.SetNamespace(ctx, sb, r.Key)
 		}
 		return cnm.E(fmt.Sprintf("set key of sandbox of container %q", r.ContainerID), cnm.NotFound, errors.New("no such sandbox"))
 	}

@@ -10,29 +10,14 @@ import (
 )
 
 // Policy restricts the traffic to or from selected containers of a network. Build one with [NewPolicy] or
-// [NewEgressPolicy]. Callers read these fields:
-//
-//	Name     string             // unique in the network
-//	To       map[string]string  // the labels of the containers that it applies to; empty means all
-//	From     []PolicyPeer       // the allowed sources; empty allows none
-//	Ports    []PolicyPorts      // the allowed ports; empty allows all
-//	Egress   *Egress            // not nil in an egress policy
-//	Labels   map[string]string  // of the policy itself
+// [NewEgressPolicy].
 type Policy = cnm.Policy
 
 // Components of policies.
 type (
 	// PolicyPeer is a traffic source that a policy allows.
-	//
-	//	Everybody   bool
-	//	Labels      map[string]string  // containers of the same network with all these labels
-	//	Network     string             // the containers of this network
-	//	Prefix      netip.Prefix       // these source addresses
 	PolicyPeer = cnm.PolicyPeer
 	// PolicyPorts is a range of destination ports that a policy allows.
-	//
-	//	Protocol        uint8   // an IANA number, such as TCP
-	//	Port, PortEnd   uint16
 	PolicyPorts = cnm.PolicyPorts
 )
 

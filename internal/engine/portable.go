@@ -77,6 +77,11 @@ func (c *Config) checkSystem() error {
 		request{"floating addresses", len(c.RoutedAddresses) > 0},
 		request{`options of driver "bridge"`, len(c.Bridge) > 0},
 	)
+	return c.closeStoresAfter(err)
+}
+
+// closeStoresAfter closes c.Store and c.Shared if err is not nil, and returns all errors.
+func (c *Config) closeStoresAfter(err error) error {
 	for _, store := range []Store{c.Store, c.Shared} {
 		if err != nil && store != nil {
 			err = errors.Join(err, store.Close())

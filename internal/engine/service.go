@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -12,49 +13,19 @@ import (
 	"github.com/docker/libnetwork/internal/feature/service/nodeport"
 )
 
-// ServiceStatus is the current state of a service and its backends. Callers use these fields and methods:
-//
-//	ID                                   string
-//	Names                                []string         // its name, then its aliases
-//	Addresses                            []netip.Addr     // its VIPs
-//	Members                              []ServiceMember  // its backends, sorted by name
-//	Ready(), Draining(), Connections()   int
+// ServiceStatus is the current state of a service and its backends.
 type ServiceStatus = service.Status
 
-// ServiceMember is the current state of one backend of a service. Callers read these fields:
-//
-//	ID            string        // of its endpoint
-//	Host          string        // the engine ID of its host; empty for this host
-//	Names         []string
-//	Addresses     []netip.Addr
-//	Reason        string        // why it is not ready; empty if it is
-//	Connections   int           // known only on its own host
-//	Until         time.Time     // the deadline of its drain
+// ServiceMember is the current state of one backend of a service.
 type ServiceMember = service.Member
 
 // Types for load-balanced services. A service is stored as an Endpoint whose Balanced field is set.
 type (
 	// Named holds the ID, names and addresses that ServiceStatus and ServiceMember embed.
-	//
-	//	ID          string        // the endpoint's
-	//	Host        string        // an engine's ID; empty for this host
-	//	Names       []string      // DNS names
-	//	Addresses   []netip.Addr
-	//	Down        bool          // the host is unreachable
 	Named = cnm.Named
 	// ServiceOptions holds a service's settings, such as its health check.
-	//
-	//	HealthCheck    string         // such as "tcp:5432"; empty means none
-	//	Affinity       bool           // a client keeps its backend
-	//	RoundRobin     bool           // DNS round robin instead of a VIP
-	//	PreferLocal    bool           // a host prefers its own backends
-	//	ServicePorts   []ServicePort  // served as SRV records
-	//	IngressHosts   []string       // the hosts that publish its ports; empty means all
 	ServiceOptions = cnm.ServiceOptions
 	// ServicePort is a named port of a service.
-	//
-	//	Name   string
-	//	Port   struct  // with the fields Protocol and Port
 	ServicePort = cnm.ServicePort
 )
 
@@ -71,6 +42,16 @@ func (e *Engine) Service(ctx context.Context, networkID, id string) (ServiceStat
 		return ServiceStatus{}, false
 	}
 	return found[0], true
+}
+
+// FindService returns the service with the given name or endpoint ID in a network, and whether it exists.
+func (e *Engine) FindService(ctx context.Context, networkID, name string) (ServiceStatus, bool) {
+	for _, s := range e.Services(ctx, networkID) {
+		if s.ID == name || slices.Contains(s.Names, name) {
+			return s, true
+		}
+	}
+	return ServiceStatus{}, false
 }
 
 // Member returns an endpoint's state as a service backend. The endpoint must be attached to a sandbox. The Reason field

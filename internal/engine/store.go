@@ -12,11 +12,6 @@ import (
 )
 
 // StoreOptions configures the connection to a remote store. The zero value uses neither TLS nor authentication.
-//
-//	TLS                  *tls.Config
-//	Username, Password   string
-//	Timeout              time.Duration  // for unresponsive servers; zero means the default
-//	Log                  *slog.Logger   // nil disables logging
 type StoreOptions = remotestore.Options
 
 // SetStore selects where the records are kept. The provider "boltdb" keeps them in the file at address. The provider

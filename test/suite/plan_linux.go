@@ -45,6 +45,7 @@ func kernelTests() []selection {
 		{dir: "test/overlay", skip: []string{"TestKeysChangeWithoutHost"}},
 		{dir: "test/flowcache", skip: []string{"TestDataIsIntact"}},
 		{dir: "engine"},
+		{dir: "internal/engine"},
 		{dir: "dhcp"},
 		{dir: "test/crash", skip: []string{"TestFailuresOnLinux", "TestParentFailuresOnLinux"}}, // both also run on the fake kernel
 		{dir: "test/hosts"},
@@ -184,7 +185,7 @@ func runtimeTests() []selection { return whole("test/cni", "test/scenario", dock
 
 // guestTests are further packages with tests for the guest. They start early, because the guest runs beside the rest.
 func guestTests() []selection {
-	return whole("test/overlay", "engine", "test/macvlan", "internal/kernel/nft", "test/dns", "internal/diag/why", "test/bridge", "test/crash")
+	return whole("test/overlay", "internal/engine", "engine", "test/macvlan", "internal/kernel/nft", "test/dns", "internal/diag/why", "test/bridge", "test/crash")
 }
 
 // firstInLongForms are the packages that a long form starts first.

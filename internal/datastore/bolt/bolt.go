@@ -39,6 +39,9 @@ func mapSize() int {
 	return 64 << 20
 }
 
+// ErrInUse is the cause of Open's error if the file is already open.
+var ErrInUse = errors.New("another process has the file open; stop it, or use another data dir")
+
 // Options configure Open.
 type Options struct {
 	// LockTimeout is how long to wait for another process to close the file; zero
@@ -179,7 +182,7 @@ func storeError(op, path string, err error) error {
 	case errors.As(err, &known):
 		return err
 	case errors.Is(err, bolterrors.ErrTimeout):
-		return cnm.E(op, cnm.Unavailable, errors.New("another process has the file open; stop it, or use another data dir"))
+		return cnm.E(op, cnm.Unavailable, ErrInUse)
 	case errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum), errors.Is(err, bolterrors.ErrVersionMismatch),
 		strings.Contains(err.Error(), "file size too small"):
 		return damaged(op, path, err.Error())

@@ -68,3 +68,6 @@ func (*Process) Kill() error { return errUnsupported }
 
 // BootTime returns the zero time.
 func BootTime() time.Time { return time.Time{} }
+
+// MayManageNetworks returns true, because an engine outside Linux changes nothing in the kernel.
+func MayManageNetworks() bool { return true }

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/docker/libnetwork/internal/engine"
+	"github.com/docker/libnetwork/engine"
 )
 
 // serveDriver answers one call of Docker's plugin protocol. The driver gives each container a veth pair, and the host a

@@ -9,7 +9,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/docker/libnetwork/internal/engine"
+	"github.com/docker/libnetwork/engine"
 )
 
 // Two containers on a network. The second asks the first, by name.
@@ -147,7 +147,7 @@ func ExampleEngine_DrainMember() {
 		log.Fatal(err)
 	}
 	for {
-		web := e.Services(ctx, shop.ID)[0]
+		web := e.Services(ctx, shop)[0]
 		if web.Draining() == 0 {
 			fmt.Println(web.Ready(), "of", len(web.Members), "members are ready")
 			break

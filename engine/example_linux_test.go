@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/docker/libnetwork/internal/engine"
+	"github.com/docker/libnetwork/engine"
 )
 
 // A process that already has a network namespace joins a network. The namespace outlives the container.
