@@ -10,9 +10,9 @@ import (
 // A test checks that these equal the programs' version numbers.
 const (
 	// Release is the release that this host announces.
-	Release = "0.11.0"
+	Release = "0.12.0"
 	// Previous is the oldest release with which this one shares a cluster. Stored data of any release opens.
-	Previous = "0.10.0"
+	Previous = "0.11.0"
 )
 
 // UpgradeAdvice says how to upgrade a host that is too old for this release.
@@ -29,9 +29,6 @@ func (h Host) IsTooOld() bool {
 	hasRecord := h.Reads > 0 || len(h.Keys) > 0
 	return hasRecord && release.IsBefore(h.AnnouncedRelease(), Previous)
 }
-
-// KeepsLocal returns the value for cnm.Node.KeepsLocal.
-func (h Host) KeepsLocal() bool { return !release.IsBefore(h.AnnouncedRelease(), "0.11.0") }
 
 // DescribeRelease names the release of a host that is too old, for a message.
 func (h Host) DescribeRelease() string {

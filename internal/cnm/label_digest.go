@@ -37,41 +37,11 @@ func isPublicLabel(key string) bool {
 	return strings.HasPrefix(key, "dnet.")
 }
 
-// SelectorLabels is the set of the labels that selectors name. The cluster store has their values already.
-type SelectorLabels map[label]bool
-
-// ListSelectorLabels returns the labels that the policies and supersessions of the cluster's networks name.
-func ListSelectorLabels(networks []*Network) SelectorLabels {
-	all := make(SelectorLabels)
-	add := func(selector map[string]string) {
-		for key, value := range selector {
-			all[label{key, value}] = true
-		}
-	}
-
-	for _, n := range networks {
-		if n.Scope != Global {
-			continue
-		}
-		for i := range n.Policies {
-			add(n.Policies[i].To)
-			for _, selector := range n.Policies[i].PeerSelectors() {
-				add(selector)
-			}
-		}
-		for _, s := range n.Superseded {
-			add(s.Labels)
-		}
-	}
-	return all
-}
-
-// Share returns a container's labels as other hosts get them. The labels in s stay readable, because a host of release 0.10.0
-// does not match digests.
-func (s SelectorLabels) Share(labels map[string]string) map[string]string {
+// ShareLabels returns a container's labels as other hosts get them.
+func ShareLabels(labels map[string]string) map[string]string {
 	shared := make(map[string]string, len(labels))
 	for key, value := range labels {
-		if own := strings.TrimPrefix(key, distrustedPrefix); !isPublicLabel(own) && !s[label{own, value}] {
+		if !isPublicLabel(strings.TrimPrefix(key, distrustedPrefix)) {
 			value = digestValue(value)
 		}
 		shared[key] = value

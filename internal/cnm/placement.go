@@ -89,7 +89,7 @@ func ReplicaOf(v *View, members []*Endpoint) (out Replica) {
 		for _, name := range d.Get(ep.ID).AllNames() {
 			service := d.Service(name) // without VIPs if the name is a plain alias
 			for _, vip := range service.Addresses {
-				placement := d.placementAround(v, ep.ID, &service, vip.Is4())
+				placement := d.placementAround(ep.ID, &service, vip.Is4())
 				if placement == "" || (out.placement != "" && placement != out.placement) {
 					return Replica{}
 				}
@@ -113,32 +113,14 @@ func hasOwnPort(v *View, ep *Endpoint) bool {
 	return ep.PublishLocal || len(ep.Published) > 0 || (sb != nil && len(sb.Runtime.Published) > 0)
 }
 
-// placementAround returns a service's Placement if the endpoint is one of its ready backends, and if the hosts of all these
-// backends keep connections local. If only some did, their backends would get more than their share.
-func (d Directory) placementAround(v *View, endpointID string, service *Named, ipv4 bool) Placement {
+// placementAround returns a service's Placement if the endpoint is one of its ready backends.
+func (d Directory) placementAround(endpointID string, service *Named, ipv4 bool) Placement {
 	chosen, rank := d.BehindVIP(*service, ipv4)
 	if !slices.ContainsFunc(chosen, func(b Backend) bool { return b.ID == endpointID }) {
 		return ""
 	}
 
-	keeping := HostsKeepingLocal(v)
-	if slices.ContainsFunc(chosen, func(b Backend) bool { return b.Host != "" && !keeping[b.Host] }) {
-		return ""
-	}
 	return d.SpreadOf(service, chosen, rank, ipv4).Placement
-}
-
-// HostsKeepingLocal returns the set of IDs of the other hosts that have [Node.KeepsLocal].
-func HostsKeepingLocal(v *View) map[string]bool {
-	keeping := make(map[string]bool)
-	if cluster := v.Cluster(); cluster != nil {
-		for _, n := range cluster.Nodes {
-			if n.KeepsLocal {
-				keeping[n.ID] = true
-			}
-		}
-	}
-	return keeping
 }
 
 // StaysLocal reports whether the replica uses only the backends in s.Local. It never does so for its own service, whose name

@@ -28,7 +28,7 @@ type RemoteEndpoint struct {
 	// Task identifies the endpoint's swarm service. It is set only for endpoints learned through Swarm gossip.
 	Task *Task      `json:"-"`
 	Host netip.Addr `json:"host,omitzero"`
-	// Labels are the container's labels for policy matching; see [SelectorLabels.Share]. Endpoints learned through Swarm gossip have none.
+	// Labels are the container's labels for policy matching; see [ShareLabels]. Endpoints learned through Swarm gossip have none.
 	Labels map[string]string `json:"labels,omitempty"`
 	// Listing is nil unless the endpoint's host serves the read-only Docker API.
 	Listing *Listing `json:"listing,omitempty"`

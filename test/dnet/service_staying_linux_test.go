@@ -153,32 +153,3 @@ func TestConnectionsStayWhileBalanced(t *testing.T) {
 	s.wantSpread("without a daemon", 7*time.Second, s.visitor, allHosts4[0])
 	first.start()
 }
-
-// A host of the previous release spreads all connections, and reports no counts. The others must then spread theirs too.
-func TestConnectionsAreSpreadBesideThePreviousRelease(t *testing.T) {
-	kerneltest.NeedLong(t)
-	previous, made := filepath.Join(binaries.Previous(t), "dnet"), 0
-	var upgrade func()
-	s := newReplicatedSite(t, func(m *machine) {
-		if made++; made == 3 {
-			current := m.prepare
-			m.prepare = func(c *exec.Cmd) {
-				c.Args[0] = previous
-				current(c)
-			}
-			upgrade = func() {
-				m.stop(syscall.SIGTERM)
-				m.prepare = current
-				m.start()
-			}
-		}
-	})
-
-	proxy := s.hosts[0].dnet("sandbox", "key", "proxy1")
-	s.wantSpread("beside the previous release", 4*time.Second, s.visitor, allHosts4...)
-	s.wantSpread("beside the previous release", 0, proxy, appVIP)
-
-	upgrade()
-	s.awaitStaying(proxy, appVIP)
-	s.awaitStaying(s.visitor, allHosts4...)
-}

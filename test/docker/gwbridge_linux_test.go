@@ -2,12 +2,12 @@ package docker
 
 import (
 	"errors"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/internal/runtimes/docker/gwbridge"
 )
 
 const bridgeSysctls = "net.bridge.bridge-nf-call-iptables net.bridge.bridge-nf-call-ip6tables"
@@ -70,16 +70,11 @@ func TestGatewayNetworkIsIsolatedWithoutBridgeNetfilter(t *testing.T) {
 	s.await("the repair", s.hasIsolation)
 	s.noPing("other", www)
 
-	// The advice before a downgrade gives the isolation back to Docker.
-	advice, err := s.tryDnet("doctor", "--rollback")
-	if err == nil {
-		t.Fatalf("nothing stands in the way of a downgrade:\n%s", advice)
-	}
+	// Docker accepts the command that the daemon advises if it cannot isolate the network.
 	s.dockerDo("kill", "www", "other")
-	for command := range strings.SplitSeq(regexp.MustCompile(`docker network rm .*`).FindString(advice), " && ") {
+	for command := range strings.SplitSeq(gwbridge.RestoreCommand, " && ") {
 		s.dockerDo(strings.Fields(strings.TrimPrefix(command, "docker"))...)
 	}
-	s.dnetDo("doctor", "--rollback")
 }
 
 func (s *firewallSite) hasIsolation() error {

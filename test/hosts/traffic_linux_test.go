@@ -163,7 +163,7 @@ func newAgents(b *testing.B, count int) (all []*bare, stop func()) {
 		first := placeOf(n, i, fmt.Sprint("first", i))
 		all = append(all, &bare{network: n})
 		records["global/endpoint/"+n.ID+"/"+hostID(i)] = first
-		records["global/host/"+hostID(i)] = cluster.Host{Schema: cluster.RecordVersion, ID: hostID(i), Reads: cluster.Reads, Receipts: true}
+		records["global/host/"+hostID(i)] = cluster.Host{Schema: cluster.RecordVersion, ID: hostID(i), Reads: cluster.Reads}
 		tunnel.Hosts = append(tunnel.Hosts, cnm.IngressPeer{ID: hostID(i)})
 	}
 	shared, err := etcd.Open(server.Address, etcd.Options{})

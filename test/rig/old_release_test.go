@@ -42,8 +42,8 @@ func TestJoinRefusesAClusterWithAnOldHost(t *testing.T) {
 		second := two.ID()
 
 		for _, old := range []*rig.Host{one, two} {
-			announce(c, one, old.ID(), "0.9.0")
-			wantRefusal(c, "runs dnet 0.9.0, which cannot share a cluster with "+cluster.Release+"; upgrade it to "+cluster.Previous, three.Join(c.T.Context(), one))
+			announce(c, one, old.ID(), "0.10.0")
+			wantRefusal(c, "runs dnet 0.10.0, which cannot share a cluster with "+cluster.Release+"; upgrade it to "+cluster.Previous, three.Join(c.T.Context(), one))
 			wantRefusal(c, "in no cluster", commands{three, c}.leave(false))
 			announce(c, one, old.ID(), cluster.Previous)
 		}

@@ -32,8 +32,8 @@ func TestOtherHostsGetOnlyDigestsOfLabels(t *testing.T) {
 		policy, err := engine.NewPolicy("billing", "app=db", []string{"team=billing"})
 		must(s.Cluster, err)
 		must(s.Cluster, s.here.CreatePolicy(s.T.Context(), s.shop, policy))
-		if got := shared(); got["team"] != "billing" || strings.Contains(fmt.Sprint(got), "secret") {
-			s.T.Errorf("with a policy for the team, a host of the previous release would read %v", got)
+		if text := fmt.Sprint(shared()); strings.Contains(text, "secret") || strings.Contains(text, "billing") {
+			s.T.Errorf("with a policy for the team, the other host has the labels %s", text)
 		}
 	})
 }

@@ -43,10 +43,10 @@ func TestUpgradeFromLaptop(t *testing.T) {
 	}
 }
 
-// TestUpgradeWithBothClients deploys a project and its staging target from a laptop with the previous release, whose containers
-// have two interfaces. Under load, it upgrades the hosts with dnet cluster upgrade, and downgrades them again. At each stage, the
-// clients of both releases deploy and roll back in turn. No connection may be refused, the VIP may not change, and neither the moved
-// database nor staging may ever restart.
+// TestUpgradeWithBothClients deploys a project and its staging target from a laptop with the previous release. Under load, it
+// upgrades the hosts with dnet cluster upgrade, and downgrades them again. At each stage, the clients of both releases deploy and
+// roll back in turn. No connection may be refused, the VIP may not change, and neither the moved database nor staging may ever
+// restart.
 func TestUpgradeWithBothClients(t *testing.T) {
 	const (
 		databaseStart = "docker inspect --format '{{.State.StartedAt}}' blog-db-1"
@@ -64,7 +64,6 @@ func TestUpgradeWithBothClients(t *testing.T) {
 	previous, current := own.checkOutBlog(t, c)
 	previous.deployWithHistory(t)
 	previous.deployStaging(t)
-	first.requireOutput(t, "docker exec blog-db-1 sh -c 'echo /sys/class/net/eth*' | wc -w", "2")
 
 	started, vip := first.Run(t, databaseStart), first.Run(t, findVIP)
 	key := second.Run(t, "{ dnet container create load; dnet network connect blog_default load; } >/dev/null; dnet sandbox key load")

@@ -18,7 +18,7 @@ import (
 const (
 	upgradePage = "docs/operations/upgrade.md"
 	// previousRelease is the version of the package in LIBNETWORK_PREVIOUS_DEB.
-	previousRelease = "0.10.0"
+	previousRelease = "0.11.0"
 	recordCopy      = "/var/lib/libnetwork/record-copies/" + previousRelease + ".db"
 )
 
@@ -171,13 +171,11 @@ func (c *upgrades) layouts(t *testing.T) (out []string) {
 }
 
 // rollBack downgrades the hosts to the previous release, which must adopt or delete everything that this release has put
-// into the kernel. Only the isolation of Docker's gateway network stays until the next boot, because containers still use that.
+// into the kernel.
 func (c *upgrades) rollBack(t *testing.T, layouts []string) {
 	c.change(t, "Roll back", "LIBNETWORK_PREVIOUS_DEB")
 	c.checkPolicy(t)
-	expected := func(name string) bool {
-		return slices.Contains(layouts, name) || strings.Contains(name, " libnetwork-gwbridge ")
-	}
+	expected := func(name string) bool { return slices.Contains(layouts, name) }
 	if left := slices.DeleteFunc(c.layouts(t), expected); len(left) > 0 {
 		t.Errorf("the previous release did not have these before:\n%s", strings.Join(left, "\n"))
 	}

@@ -232,22 +232,22 @@ func TestUpgradeDoesNotAdviseANamedHostThatIsDown(t *testing.T) {
 func TestUpgradeSkipsNoRelease(t *testing.T) {
 	t.Parallel()
 	l, o := newOlderCluster(t)
-	l.write("packages/libnetwork-dnet_0.11.0_amd64.deb", "0.11.0\n")
+	l.write("packages/libnetwork-dnet_0.12.0_amd64.deb", "0.12.0\n")
 	install := func(name, release string) {
 		l.write(name+"/version", release+"\n")
 		l.write(name+"/running", release+"\n")
 	}
-	install("host1", "0.10.0~git1.a")
-	install("host2", "0.10.0")
-	install("host3", "0.9.0")
+	install("host1", "0.11.0~git1.a")
+	install("host2", "0.11.0")
+	install("host3", "0.10.0")
 
-	l.wantUpgradeToFail(o, "deploy@server3: it has dnet 0.9.0, which cannot share a cluster with 0.11.0; upgrade it to 0.10.0 first")
+	l.wantUpgradeToFail(o, "deploy@server3: it has dnet 0.10.0, which cannot share a cluster with 0.12.0; upgrade it to 0.11.0 first")
 	withoutHost3 := o
 	withoutHost3.Hosts = []string{"server2"}
-	l.wantUpgradeToFail(withoutHost3, `host "host3": it has dnet 0.9.0`)
+	l.wantUpgradeToFail(withoutHost3, `host "host3": it has dnet 0.10.0`)
 	l.wantChanges()
 
-	install("host3", "0.10.0")
+	install("host3", "0.11.0")
 	check(t, Upgrade(t.Context(), o))
 	l.wantChanges("1 install", "1 restart", "2 install", "2 restart", "3 install", "3 restart")
 }

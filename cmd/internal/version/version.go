@@ -5,10 +5,10 @@ import "runtime/debug"
 
 // Number is the release that this tree is, or will become. scripts/version reads this line, and the first heading of the
 // changelog has the same number.
-const Number = "0.11.0"
+const Number = "0.12.0"
 
 // Previous is the release before Number. It is the oldest that may share a cluster with this one.
-const Previous = "0.10.0"
+const Previous = "0.11.0"
 
 // stamp is the version that `make dnet` sets through the linker.
 var stamp string //nolint:gochecknoglobals // the linker writes to nothing else

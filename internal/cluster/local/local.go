@@ -7,8 +7,6 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
-	"slices"
-	"sync/atomic"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/nat"
@@ -44,25 +42,6 @@ type Host struct {
 	Drivers *providers.Set
 	// NAT has the results of NAT traversal, which are added to this host's record. It may be nil.
 	NAT *nat.Traversal
-
-	selectors atomic.Pointer[selectorCache]
-}
-
-// selectorCache holds the labels that the selectors in some records of networks name.
-type selectorCache struct {
-	networks []*cnm.Network
-	labels   cnm.SelectorLabels
-}
-
-// selectorLabels returns the labels that the cluster's selectors name. It reads the policies only after a network has changed.
-func (h *Host) selectorLabels(v *cnm.View) cnm.SelectorLabels {
-	networks := v.Networks()
-	cache := h.selectors.Load()
-	if cache == nil || !slices.Equal(cache.networks, networks) {
-		cache = &selectorCache{networks, cnm.ListSelectorLabels(networks)}
-		h.selectors.Store(cache)
-	}
-	return cache.labels
 }
 
 // ID returns the engine ID, which identifies the host in the cluster.
@@ -146,7 +125,7 @@ func (h *Host) remote(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) *cnm.Remote
 		r.Implied, r.Task, r.Listing, r.NotListening = ep.Implied, ep.Task, one.Listing, one.NotListening
 		if n.TunnelID != 0 && !one.Service {
 			r.MAC, r.Host, r.Bits = ep.MAC, v.Self().VTEP(n, h.Drivers.PlanOf(n).Encrypted), ep.IPv4.Bits()
-			r.Labels = h.selectorLabels(v).Share(cnm.LabelsOf(ep, sb))
+			r.Labels = cnm.ShareLabels(cnm.LabelsOf(ep, sb))
 			r.Networks = cnm.SharedNetworks(v, ep.SandboxID, n)
 		}
 		r.MemberOf = ep.Service

@@ -51,9 +51,9 @@ func write(t *testing.T, shared cnm.Store, pairs ...string) {
 }
 
 // addHost writes the record and a container of a host that runs no table.
-func addHost(t *testing.T, shared cnm.Store, node string, reads int, receipts bool) {
+func addHost(t *testing.T, shared cnm.Store, node string) {
 	t.Helper()
-	write(t, shared, keyHost+node, fmt.Sprintf(`{"schema":3,"id":%q,"reads":%d,"receipts":%t}`, node, reads, receipts),
+	write(t, shared, keyHost+node, fmt.Sprintf(`{"schema":3,"id":%q,"reads":8}`, node),
 		endpointKey("app", node), fmt.Sprintf(`{"schema":3,"node":%q,"networkID":"app","name":%[1]q,"mac":"02:00:00:00:00:09","published":1}`, node))
 }
 
@@ -117,7 +117,7 @@ func TestAwaitMany(t *testing.T) {
 		here := newMember(t, shared, "here")
 		const hosts, apart = 12, 50 * time.Millisecond
 		for i := range hosts {
-			addHost(t, shared, fmt.Sprint(i), 4, true)
+			addHost(t, shared, fmt.Sprint(i))
 		}
 		for id, answering := range []int{hosts, hosts - 1} {
 			id, took := fmt.Sprint("c", id), make(chan time.Duration)

@@ -20,8 +20,6 @@ type storedMTU struct {
 	Version int `json:"version,omitempty"`
 	MTU     int `json:"mtu"`
 	PathMTU int `json:"path,omitempty"`
-	// Aligned is always true. Without it, release 0.10.0 starts with an MTU that is not rounded for WireGuard.
-	Aligned bool `json:"aligned,omitempty"`
 }
 
 func loadMTU(ctx context.Context, disk cnm.Store) (stored storedMTU, err error) {
@@ -62,7 +60,7 @@ func (u *Underlay) Follow(ctx context.Context) {
 }
 
 func (u *Underlay) commit(ctx context.Context, is cnm.Underlay) error {
-	value, err := json.Marshal(storedMTU{MTU: is.MTU, PathMTU: is.PathMTU, Aligned: true})
+	value, err := json.Marshal(storedMTU{MTU: is.MTU, PathMTU: is.PathMTU})
 	if err != nil {
 		return err
 	}

@@ -58,9 +58,9 @@ func TestCauseComesFirst(t *testing.T) {
 		first, later string
 	}{
 		"a running host of an old release": {func(x *examination) {
-			x.cluster.Peers[0].Reads, x.cluster.Peers[0].Release = cluster.Reads, "0.9.0"
+			x.cluster.Peers[0].Reads, x.cluster.Peers[0].Release = cluster.Reads, "0.10.0"
 			x.cluster.Peers[1].Reads, x.cluster.Peers[1].Release = cluster.Reads, cluster.Previous
-		}, `peers: host "rack2" runs dnet 0.9.0, which cannot share a cluster`, ""},
+		}, `peers: host "rack2" runs dnet 0.10.0, which cannot share a cluster`, ""},
 		"a dead host": {func(x *examination) { silence(x); x.etcd.Members[1].Err = errors.New("no answer") }, `peers: host "rack2" answers no probes`, "dnet cluster rm rack2"},
 		"a blocked tunnel": {
 			func(x *examination) { silence(x); x.cluster.Peers[0].DownSince = time.Now().Add(-time.Minute) }, "although its daemon runs", "answers (1 pinged",

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -220,13 +219,8 @@ func (f *Feature) describe(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, ow
 }
 
 // followReplicas rewrites the VIP rules of the containers for which a change may alter cnm.ReplicaOf, although it alters no
-// VIP's backends: when another host is upgraded, a container gets or loses a host port, or a service's published ports change.
+// VIP's backends: when a container gets or loses a host port, or a service's published ports change.
 func (f *Feature) followReplicas(v *cnm.View, c *cnm.Change) {
-	var keeping map[string]bool
-	if c.Cluster != nil {
-		keeping = cnm.HostsKeepingLocal(v)
-	}
-
 	ids := c.SandboxIDs()
 	for _, networkID := range republishedNetworks(c) {
 		ids = append(ids, sandboxesIn(v, networkID)...)
@@ -235,9 +229,6 @@ func (f *Feature) followReplicas(v *cnm.View, c *cnm.Change) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	if c.Cluster != nil && !maps.Equal(keeping, f.keepingLocal) {
-		f.keepingLocal, ids = keeping, slices.Collect(maps.Keys(f.clients))
-	}
 	for _, id := range ids {
 		if known := f.clients[id]; known != nil && known.seesSpread.Load() {
 			f.Core.Queue.Add(kindClient, id)

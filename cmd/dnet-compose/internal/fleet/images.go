@@ -10,7 +10,6 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
-	"github.com/docker/libnetwork/internal/util/release"
 )
 
 // LargeTransfer is the size, in bytes, from which a transfer is announced.
@@ -54,8 +53,7 @@ func findOwnSockets(daemon *client.Client, dockerSocket string) *agent.Sockets {
 
 // newImagePeer returns the value for images.Docker.Peer.
 func (h *Host) newImagePeer() *images.Peer {
-	const since = "0.11.0" // another host would wait in vain for an older one
-	if h.Link.sockets == nil || h.ID == "" || release.IsKnownBefore(h.Version, since) {
+	if h.Link.sockets == nil || h.ID == "" {
 		return nil
 	}
 

@@ -8,17 +8,12 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/override"
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/util/release"
 )
-
-// entryHostsRelease is the first release whose daemon stores the hosts of a reservation.
-const entryHostsRelease = "0.11.0"
 
 // checkEntryHosts refuses to close the project's ports on a host that compose.hosts does not list, unless the user says so. A
 // load balancer or a DNS record may point at that host.
 func (p *planner) checkEntryHosts() {
-	self := lists.Find(p.Cluster.Hosts, func(h httpapi.Host) bool { return h.Self })
-	if p.ClosePorts || !p.Cluster.IsWritable() || release.IsKnownBefore(self.Release, entryHostsRelease) {
+	if p.ClosePorts || !p.Cluster.IsWritable() {
 		return
 	}
 

@@ -3,7 +3,6 @@ package versions
 import (
 	"fmt"
 	"reflect"
-	"strings"
 	"testing"
 	"time"
 )
@@ -67,8 +66,8 @@ func TestRevertedCopiesStayApart(t *testing.T) {
 	}
 }
 
-// Release 0.10.0 writes and recognises a reverted copy only by the suffix of its host's ID.
-func TestRevertedCopyIsSharedWithThePreviousRelease(t *testing.T) {
+// Release 0.10.0 has marked a reverted copy only by the suffix of its host's ID.
+func TestRevertedCopyOfAnEarlierRelease(t *testing.T) {
 	const hostID = `"host_id":"b before stamp 5"`
 
 	r, err := Parse([]byte(`{"format": 2, "id": "a", "clock": {}, "details": {}, "services": {}, "hosts": {},
@@ -81,8 +80,8 @@ func TestRevertedCopyIsSharedWithThePreviousRelease(t *testing.T) {
 	}
 
 	part, err := r.Part(func(string) bool { return true })
-	if err != nil || !strings.Contains(string(part), hostID) {
-		t.Fatalf("the part is %s, %v", part, err)
+	if err != nil {
+		t.Fatal(err)
 	}
 	if again, err := Parse(part); err != nil || !reflect.DeepEqual(again.Data, r.Data) {
 		t.Errorf("the part opens as %+v, %v", again, err)

@@ -2,7 +2,6 @@ package versions
 
 import (
 	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -51,7 +50,7 @@ func migrate(storedFormat int, data []byte) (*Record, error) {
 	return record, nil
 }
 
-// revertedInfix is how 0.10.0 marks a reverted copy: it puts this and the stamp after the ID of the host.
+// revertedInfix is how 0.10.0 and 0.11.0 mark a reverted copy: they put this and the stamp after the ID of the host.
 const revertedInfix = " before stamp "
 
 // decodeReversion sets the fields of a reverted copy from its stored host ID.
@@ -60,13 +59,6 @@ func (c *Copy) decodeReversion() {
 		c.HostID = noHost
 		c.Reverted.HostID = hostID
 		c.Reverted.Stamp, _ = strconv.ParseInt(stamp, 10, 64) // the stamp only tells two reversions apart
-	}
-}
-
-// encodeReversion gives a reverted copy the host ID by which 0.10.0 recognises it. That release ignores Copy.Reverted.
-func (c *Copy) encodeReversion() {
-	if c.IsReverted() {
-		c.HostID = fmt.Sprint(c.Reverted.HostID, revertedInfix, c.Reverted.Stamp)
 	}
 }
 

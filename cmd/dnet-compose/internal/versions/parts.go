@@ -43,10 +43,6 @@ func (r *Record) Part(keeps func(service string) bool) ([]byte, error) {
 		}
 	}
 
-	for i := range part.Data {
-		part.Data[i].encodeReversion()
-	}
-
 	return json.Marshal(part)
 }
 

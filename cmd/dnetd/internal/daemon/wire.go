@@ -49,7 +49,7 @@ func (d *daemon) handler(s *session) *httpserver.Server {
 		Membership:     d.cluster,
 		Log:            d.log,
 		Describe:       d.containerd().Describe,
-		CheckRollback:  func(ctx context.Context) ([]httpapi.Finding, error) { return d.checkRollback(ctx, e), nil },
+		CheckRollback:  func(context.Context) ([]httpapi.Finding, error) { return d.checkRollback(e), nil },
 		Doctor:         func(ctx context.Context) ([]httpapi.Finding, error) { return examine(ctx, o) },
 		CheckFirewall:  func(ctx context.Context) ([]httpapi.Finding, error) { return doctor.CheckFirewall(ctx, o) },
 		CheckClusterPorts: func(ctx context.Context, from []netip.Addr) ([]httpapi.Finding, error) {

@@ -179,11 +179,7 @@ func (k *Keeper) create(ctx context.Context, request network) error {
 	return dockerapi.Post(ctx, k.Docker, "/networks/create", request)
 }
 
-// IsNeeded reports whether only dnet's rules keep the network's containers apart.
-func (k *Keeper) IsNeeded(ctx context.Context) (bool, error) {
-	return k.isNeeded(ctx, time.Now().Add(answerTime))
-}
-
+// isNeeded reports whether only dnet's rules keep the network's containers apart.
 func (k *Keeper) isNeeded(ctx context.Context, deadline time.Time) (bool, error) {
 	if !k.isMarked() {
 		return false, nil
