@@ -3,8 +3,6 @@ package dnet
 import (
 	"fmt"
 	"maps"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -12,7 +10,6 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/test/binaries"
 )
 
 // replicatedSite has one replica of the published service "proxy" and one of "app" on each of three hosts. A replica answers with the

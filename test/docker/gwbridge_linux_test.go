@@ -2,6 +2,7 @@ package docker
 
 import (
 	"errors"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
