@@ -107,6 +107,8 @@ type EgressVerdict struct {
 	Allowed bool
 	// By is the name (POLICY.NETWORK) of the policy that allows the traffic. Name is the DNS name that matched, if any.
 	By, Name string
+	// Refused is true if the connection is denied with a TCP reset. Other denied traffic is dropped.
+	Refused bool
 }
 
 // Passes reports whether the packet is not dropped.

@@ -26,7 +26,7 @@ func (d *differ) deleteRestricted() {
 func (d *differ) changeIntents() {
 	for _, key := range d.from.intents.keys {
 		namesPeer := (key.intent.Kind == Permit && key.intent.Source.IsValid()) || (key.intent.Kind == Reach && key.intent.Target.IsValid())
-		elsewhere := key.intent.Kind == Admit || namesPeer
+		elsewhere := key.intent.Kind == Admit || key.intent.Kind == Settled || namesPeer
 		kept := elsewhere && d.to.keeps[key.owner]
 		if _, wanted := d.to.intents.get(key); !wanted && key.owner != "" && !kept {
 			d.emit(d.from.intents.rows[key].change(Remove))

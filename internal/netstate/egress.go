@@ -27,6 +27,14 @@ const (
 	// Resolve lets the container on the bridge port Intent.Link send DNS queries to the server at Intent.Target. The
 	// queries must come from the address Intent.Source, by which the server identifies the container.
 	Resolve IntentKind = "resolve"
+	// Await makes some denied TCP connections from the bridge port Intent.Link wait, because they may be allowed by the time
+	// that the client sends its SYN again. Without this rule, every denied connection is refused with a reset.
+	//
+	// If Intent.PolicyNumber is PendingPolicy, all denied connections wait. Any other number identifies the port's network.
+	// A connection to a neighbour then waits unless a Settled rule has the same number and the neighbour's address.
+	Await IntentKind = "await"
+	// Settled says that the labels of the container at Intent.Target are known; see [Await].
+	Settled IntentKind = "settled"
 )
 
 // PendingPolicy is the number of a built-in deny-all egress policy, for containers whose labels are not known yet.
@@ -35,7 +43,11 @@ const PendingPolicy = 0xfffd << 16
 // IsEgress reports whether the firewall rule belongs to an egress policy. Such rules are always implemented in
 // nftables, whichever firewall backend is in use.
 func (i Intent) IsEgress() bool {
-	return i.Kind == Egress || i.Kind == Enforce || i.Kind == Audit || i.Kind == Reach || i.Kind == Resolve
+	switch i.Kind {
+	case Egress, Enforce, Audit, Reach, Resolve, Await, Settled:
+		return true
+	}
+	return false
 }
 
 // egress returns the text form of an egress policy's firewall rule.
@@ -45,6 +57,10 @@ func (i Intent) egress() string {
 		return fmt.Sprintf("egress %s place %d by %08x", i.Link, i.Place, i.PolicyNumber)
 	case i.Kind == Resolve:
 		return fmt.Sprintf("resolve %s %s at %s", i.Link, i.Source, i.Target)
+	case i.Kind == Await:
+		return fmt.Sprintf("await %s in %08x", i.Link, i.PolicyNumber)
+	case i.Kind == Settled:
+		return fmt.Sprintf("settled %s in %08x", i.Target, i.PolicyNumber)
 	case i.Kind == Reach && i.Target.IsValid():
 		return fmt.Sprintf("reach %s %s by %08x", i.Target, i.permitted(), i.PolicyNumber)
 	case i.Kind == Reach:
@@ -60,6 +76,14 @@ func (p *intentParser) egress(i *Intent) {
 		i.Link, i.Source = p.next(), p.address()
 		p.word("at")
 		i.Target = p.address()
+	case Await:
+		i.Link = p.next()
+		p.word("in")
+		i.PolicyNumber = p.policyNumber()
+	case Settled:
+		i.Target = p.address()
+		p.word("in")
+		i.PolicyNumber = p.policyNumber()
 	case Reach:
 		if len(p.fields) > 0 && strings.Contains(p.fields[0], "/") {
 			i.Prefix = p.prefix()

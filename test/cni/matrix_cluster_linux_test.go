@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -355,6 +356,26 @@ func (r route) dropped() error {
 		return nil
 	}
 	return err
+}
+
+// refused fails unless a connection gets a reset.
+func (r route) refused() error {
+	conn, err := r.dial(dropTime)
+	if err == nil {
+		return errors.Join(fmt.Errorf("%v: connects", r), conn.Close())
+	}
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		return nil
+	}
+	return err
+}
+
+// denied fails unless a connection is refused or dropped. Some kernels cannot refuse one to a neighbour.
+func (r route) denied() error {
+	if err := r.dropped(); !errors.Is(err, syscall.ECONNREFUSED) {
+		return err
+	}
+	return nil
 }
 
 // each returns a function that tries something on all routes at once.

@@ -205,14 +205,14 @@ func isConfined(selector string) func(*subject) error {
 		closed := []route{from.to("near"), from.to("spare"), from.to(siteAddress)}
 		s.await("its connections", each(closed, func(r route) error { return r.reaches(strings.Replace(r.host, siteAddress, "site", 1)) }))
 		s.policy("NAME", "--egress --for "+selector+" --allow name=far:7 --allow "+routerAddress+":7")
-		return errors.Join(s.soon("the policy", each(closed, route.dropped)),
+		return errors.Join(s.soon("the policy", each(closed, route.denied)),
 			s.soon("the allowed container", answeredBy("far", from.to("far"))), s.soon("the allowed address", answeredBy("site", from.to(routerAddress))))
 	}
 }
 
 func reachesAllowedName(s *subject) error {
 	s.policy("NAME", "--egress --for name=NAME --allow "+siteName+":7")
-	s.await("the policy", s.itself().to(siteAddress).dropped)
+	s.await("the policy", s.itself().to(siteAddress).refused)
 	return s.soon("the name", answeredBy("site", s.itself().to(siteName)))
 }
 
@@ -296,7 +296,7 @@ func ingressDropIsExplained(s *subject) error {
 
 func egressDropIsExplained(s *subject) error {
 	s.policy("NAME", "--egress --for name=NAME --allow none")
-	s.await("the policy", s.itself().to(routerAddress).dropped)
+	s.await("the policy", s.itself().to(routerAddress).refused)
 	return errors.Join(
 		s.soon("why", s.why(s.here, "NAME far:7", httpapi.OutcomeDropped, "NAME.app")),
 		s.soon("why to the outside", s.why(s.here, "NAME "+routerAddress+":7", httpapi.OutcomeDropped, "NAME.app")),

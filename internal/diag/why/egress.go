@@ -31,6 +31,9 @@ func (pc policyCheck) checkEgress() bool {
 	default:
 		what := fmt.Sprintf("no egress policy allows %s on %s, and it has not resolved an allowed name to that address",
 			pc.packet.destination, pc.packet.portText())
+		if verdict.Refused {
+			what += ": the connection is refused"
+		}
 		return pc.handleEgressDenial(verdict, what, pc.destinationFor)
 	}
 	return true

@@ -199,7 +199,7 @@ func (f *Filter) probeLimit(probe layout) error {
 // limitUnsupported returns an Unsupported error if err means that the kernel lacks an nftables expression that the
 // connection limit needs. For any other error it returns nil, so that a transient failure does not turn the limit off.
 func limitUnsupported(err error) error {
-	if !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.EOPNOTSUPP) && !errors.Is(err, unix.EINVAL) {
+	if !lacksExpression(err) {
 		return nil
 	}
 	return cnm.E("", cnm.Unsupported, fmt.Errorf("this kernel's nftables cannot count connections (CONFIG_NFT_CONNLIMIT, CONFIG_NFT_NUMGEN and CONFIG_NFT_NAT): %w", err))

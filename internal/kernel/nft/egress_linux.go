@@ -108,7 +108,7 @@ func egressShapes() []setShape {
 		{name: setPlaced, key: types(name)},
 		{name: setHearing, key: types(name), learned: maxFlows},
 	}
-	out = append(out, egressPolicies().shapes()...)
+	out = slices.Concat(out, egressPolicies().shapes(), refusalShapes())
 	for _, f := range families() {
 		address := f.addressType()
 		out = append(out,
@@ -135,10 +135,11 @@ func egressShapes() []setShape {
 
 // egressFrames returns the layout of the bridge-family egress table.
 func (o Options) egressFrames() layout {
+	refused := static("drop a denied SYN that has not passed the inet table", priorityIs(refusePriority), drop())
 	l := layout{
 		table: &nftables.Table{Name: o.Table + egressSuffix, Family: nftables.TableFamilyBridge}, only: netstate.Intent.IsEgress, shapes: egressShapes(),
 		chains: slices.Concat([]chain{allows()}, egressPolicies().loop(chainPlaces, chainAllows), []chain{
-			byName(), granted(), allowed(), reports(), sends(), replies(), tagged("", forwardedReports()...), hearsPorts(), hears(),
+			byName(), granted(), allowed(), reports(), sends(), replies(), tagged("", append(forwardedReports(), refused)...), hearsPorts(), hears(),
 			base("prerouting", nftables.ChainHookPrerouting, priorityOffset(bridgeFilter(), 2), nftables.ChainTypeFilter,
 				static("tag and check frames from containers with egress policies", tag(), goTo(chainSends))),
 			// Run before the receiver's inbound policies, which also use the packet priority.
@@ -166,8 +167,8 @@ func (o Options) egressPackets() layout {
 				static("accept neighbour discovery with the host", families()[1].is(), discovery(), toHost(), pass()),
 				static("deny: no egress policy allows it", goTo(chainDenied)),
 			}},
-			tagged(routedSuffix,
-				static("an allowed DNS name gives no access to the host's own addresses", priorityIs(namePriority), toHost(), goTo(chainReplies))),
+			tagged(routedSuffix, append(routedRefusal(),
+				static("an allowed DNS name gives no access to the host's own addresses", priorityIs(namePriority), toHost(), goTo(chainReplies)))...),
 			base("prerouting", nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityConntrack, 1), nftables.ChainTypeFilter,
 				static("accept tagged packets of established connections early", hasPriority(), answers(), isTag(routedSuffix), pass()),
 				static("check packets that no egress policy has allowed", hasPriority(), goTo(chainTagged)),
@@ -176,34 +177,6 @@ func (o Options) egressPackets() layout {
 	}
 	o.addDenied(&l, routedSuffix, toLink)
 	return l
-}
-
-// addDenied adds the chains that count, log and drop denied packets, or pass them under an audit-only policy. The quiet
-// parameter matches the packets that are neither counted nor logged.
-func (o Options) addDenied(l *layout, suffix string, quiet match) {
-	policy := types(nftables.TypeClassID)
-	l.shapes = append(l.shapes, setShape{name: setTags + suffix, key: policy}, setShape{name: setAudited + suffix, key: policy},
-		setShape{name: setRetired + suffix, key: policy, learned: maxGrants})
-	drops, audits := o.verdictLog(netstate.LogEgressDrop, expr.MetaKeyIIFNAME), o.verdictLog(netstate.LogEgressAudit, expr.MetaKeyIIFNAME)
-	drops.suffix, audits.suffix = suffix, suffix
-	const audited = "audited"
-	l.chains = append([]chain{
-		{name: audited, rules: []rule{
-			static("do not count or log broadcasts and multicasts", quiet, pass()),
-			static("count the packet for its policy", audits.count()),
-			static("log the packet", audits.log()),
-			static("accept under an audit-only policy", pass()),
-		}},
-		{name: chainDenied, rules: []rule{
-			static("audit instead of dropping under an audit-only policy", isAudited(suffix), goTo(audited)),
-			static("do not count or log broadcasts and multicasts", quiet, drop()),
-			static("count the packet for its policy", drops.count()),
-			static("log the packet", drops.log()),
-			static("deny: no egress policy allows it", drop()),
-		}},
-	}, l.chains...)
-	drops.addTo(l)
-	audits.addTo(l)
 }
 
 // tag matches frames from bridge ports that have egress policies. It uses the packet priority (skb->priority) as a tag,
@@ -226,6 +199,11 @@ func differs(value ...byte) match {
 func hasPriority() match { return all(meta(expr.MetaKeyPRIORITY, register1), differs(native(0)...)) }
 
 func isProtocol(number byte) match { return all(transport(), equals(number)) }
+
+// opening matches the initial SYN of a TCP connection.
+func opening() match {
+	return all(isProtocol(unix.IPPROTO_TCP), masked(tcpFlags, tcpSyn|tcpAck), equals(tcpSyn))
+}
 
 // midStream matches all TCP segments except an initial SYN.
 func midStream() match {
@@ -274,7 +252,7 @@ func sends() chain {
 		static("accept allowed destinations", jump(chainAllowed)),
 		static("restore the policy tag", tag()),
 	}, linkRules(), []rule{
-		static("deny other new TCP connections", isProtocol(unix.IPPROTO_TCP), masked(tcpFlags, tcpSyn|tcpAck), equals(tcpSyn), goTo(chainDenied)),
+		static("refuse other new TCP connections", opening(), goTo(chainRefuses)),
 	})}
 }
 
@@ -457,6 +435,10 @@ func egressElements(i netstate.Intent) (out []element) {
 				add(setAudited+table, number, nil)
 			}
 		}
+	case netstate.Await:
+		add(setAwaiting, linkName(i.Link), number)
+	case netstate.Settled:
+		add(setSettled+suffix, join(number, i.Target.AsSlice()), nil)
 	case netstate.Resolve:
 		add(setResolvers+suffix, join(linkName(i.Link), i.Source.AsSlice(), i.Target.AsSlice()), nil)
 	case netstate.Reach:

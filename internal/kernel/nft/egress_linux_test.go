@@ -155,7 +155,7 @@ func TestOpenConnectionsOutliveGrants(t *testing.T) {
 			t.Errorf("%s %s has expired: a new connection gets %v, the open one %v", to.Network(), to, err, openErr)
 		}
 	}
-	// TCP is dropped by the bridge table, and UDP by the inet table.
+	// TCP is denied by the bridge table, and UDP by the inet table.
 	counted, err := b.filter.Counters()
 	if drops := counted.Packets[netstate.PolicyVerdict{Number: 1, Reason: netstate.LogEgressDrop}]; err != nil || drops < uint64(len(targets)) || len(counted.Packets) != 1 {
 		t.Errorf("counted are %+v, %v", counted, err)

@@ -50,6 +50,7 @@ type Filter struct {
 	changed map[entry]bool
 	traces  traces
 	hooks   hooks
+	offers  offers
 	routing routing
 	ports   Ports
 	// portsDue is true if the last SetPorts has failed.
@@ -202,6 +203,9 @@ func (f *Filter) commit(gone, come []entry) error {
 func (f *Filter) commitBatch(gone, come []entry) error {
 	if len(gone)+len(come) == 0 {
 		return nil
+	}
+	if err := f.probeFor(come); err != nil {
+		return err
 	}
 	causes := f.hooks.causesAfter(gone, come)
 	n := f.needsWith(causes)

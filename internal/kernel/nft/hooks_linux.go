@@ -90,9 +90,9 @@ func (h hooks) causesAfter(gone, come []entry) map[entry]bool {
 }
 
 // needsWith returns the conditions that decide which conditional rules to install. It derives them from the given
-// firewall rules, and from what is known of the host's routing and bridge ports.
+// firewall rules, and from what is known of the host's kernel, routing and bridge ports.
 func (f *Filter) needsWith(causes map[entry]bool) needs {
-	n := needsOf(maps.Keys(causes))
+	n := needsOf(maps.Keys(causes)) | f.offers.found
 	if f.routing != routingPlain {
 		n |= needReplyRouting
 	}

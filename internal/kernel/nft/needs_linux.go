@@ -16,7 +16,7 @@ import (
 
 // needs is a bit set of conditions, such as "the host has VXLAN tunnels". Each condition enables some nftables rules
 // that are otherwise not installed.
-type needs uint16
+type needs uint32
 
 const (
 	// needLoopback is set if containers on some bridge could reach the host's loopback addresses. That is the case if
@@ -42,6 +42,10 @@ const (
 	// needLinkCheck is set if the firewall must check the input link of packets to the host, because some bridge port may
 	// lack the source check; see [Ports].
 	needLinkCheck
+	// hasBridgeReject and hasInetReject are set if the kernel can send a TCP reset from a prerouting chain of that family.
+	// See [Filter.probeFor].
+	hasBridgeReject
+	hasInetReject
 
 	// needsOfHost are the conditions that depend on the host's routing and bridge ports, and not just on our firewall rules.
 	needsOfHost = needReplyRouting | needLinkCheck

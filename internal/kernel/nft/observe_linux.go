@@ -96,6 +96,9 @@ func (f *Filter) load() error {
 	f.present, f.broken = there.present, there.broken
 	f.filled, f.remnant = nil, true
 	all := slices.Collect(maps.Keys(f.present))
+	if err == nil {
+		err = f.probeFor(all)
+	}
 	f.filled = f.filledAfter(nil, all)
 	f.hooks = hooks{hooks{}.causesAfter(nil, all), there.installed}
 	_ = f.followHost() // if this fails, the next change tries again

@@ -45,6 +45,7 @@ func everyFeature(t *testing.T, options nft.Options) *scratch {
 		"proxy tcp 192.0.2.1:80", "proxy tcp ["+longAddress+"]:65535", "proxied tcp ["+longAddress+"]:65535 from "+longAddress+"/128",
 		"enforce by 00000009", "audit by 8000000a", "egress veth7 place 0 by 00000009", "egress veth7 place 1 by 8000000a", "egress veth8 place 0 by fffd0000",
 		"reach 10.0.0.0/8 tcp:80-90 by 00000009", "reach ::/0 all by 00000009", "reach 10.0.0.2 icmp by 00000009", "reach fd00::2 udp:53 by 8000000a",
+		"await veth7 in 8badf00d", "await veth8 in fffd0000", "settled 10.0.0.2 in 8badf00d", "settled "+longAddress+" in 8badf00d",
 		"resolve veth7 172.18.0.2 at 172.17.0.1", "resolve veth7 "+longAddress+" at "+longAddress,
 		"filter udp [fd00::2]:8080-8500", "clients udp [fd00::2]:8080-8500 from 2001:db8::/64",
 	)), func(i netstate.Intent) bool { return i.Link == "veth1" })...))

@@ -14,7 +14,7 @@ import (
 // rules in one atomic batch.
 func onlyAllows(e entry) bool {
 	switch e.intent.Kind {
-	case netstate.Reach, netstate.Permit, netstate.PermitPorts, netstate.AllowClients, netstate.AllowProxy, netstate.Sender, netstate.Admit, netstate.Publish, netstate.Open:
+	case netstate.Reach, netstate.Settled, netstate.Permit, netstate.PermitPorts, netstate.AllowClients, netstate.AllowProxy, netstate.Sender, netstate.Admit, netstate.Publish, netstate.Open:
 		return true
 	}
 	return false

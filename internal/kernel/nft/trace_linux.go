@@ -119,6 +119,7 @@ func firstPackets(v verdictLog, flow func(family) match) []chain {
 		static("skip TCP other than the initial SYN", is(netstate.TCP), masked(tcpFlags, tcpSyn|tcpAck),
 			match{&expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: []byte{tcpSyn}}}, accept()),
 		static("skip broadcasts and multicasts", isMulticast(), accept()),
+		static("skip a SYN that an egress policy has denied", priorityIs(refusePriority), accept()),
 		static("log the initial SYN", is(netstate.TCP), v.log()),
 		static("stop here, so that a SYN between two recorded containers is logged only once", is(netstate.TCP), accept()),
 		static("check for a new UDP flow", is(netstate.UDP), goTo(datagrams.name)),

@@ -59,6 +59,9 @@ func (f *Filter) entriesIn(tables []*nftables.Table) ([]entry, error) {
 
 // rewriteFor rewrites the tables in place, so that they have the current layouts and exactly the given entries.
 func (f *Filter) rewriteFor(entries []entry) error {
+	if err := f.probeFor(entries); err != nil {
+		return err
+	}
 	want := make(setElements)
 	for name := range f.sets {
 		want[name] = make(elements)

@@ -31,8 +31,8 @@ stray() {
 confined() { reached=$(stray "$1" "$2" 2); echo "$reached of 3 are reached"; [ "$reached" = 0 ]; }
 unconfined() { reached=$(stray "$1" "$2" 30); echo "$reached of 3 are reached"; [ "$reached" = 3 ]; }
 
-# expired wants a timeout from the remembered address.
-expired() { curl -fsS -m 2 "http://$(bracketed "$(cat "first$1")"):8080/file?stray"; [ $? = 28 ]; }
+# expired wants the remembered address to be refused.
+expired() { curl -fsS -m 2 "http://$(bracketed "$(cat "first$1")"):8080/file?stray"; [ $? = 7 ]; }
 
 bracketed() { case $1 in *:*) echo "[$1]" ;; *) echo "$1" ;; esac; }
 

@@ -112,10 +112,12 @@ type destinations struct {
 	// policies are the egress policies that may allow the network's containers.
 	policies []cnm.EgressPolicy
 	finder   *duplicates.Finder
+	// isAwaited is true if one of the policies allows containers of the network by their labels or services.
+	isAwaited bool
 }
 
 func newDestinations(v *cnm.View, n *cnm.Network, policies []cnm.EgressPolicy) destinations {
-	return destinations{view: v, network: n, policies: policies, finder: duplicates.In(v, n)}
+	return destinations{view: v, network: n, policies: policies, finder: duplicates.In(v, n), isAwaited: selectAnyIn(policies, n)}
 }
 
 // reachable returns the firewall rules that allow a container's addresses as destinations.
@@ -130,6 +132,9 @@ func (d destinations) reachable(h duplicates.Holder, addresses []netip.Addr) (ou
 		holders := []peer{own}
 		for _, other := range others {
 			holders = append(holders, peerOf(d.view, d.network, other))
+		}
+		if d.isAwaited && !slices.ContainsFunc(holders, peer.isStarting) {
+			out = append(out, netstate.Intent{Kind: netstate.Settled, Target: address, PolicyNumber: numberOf(d.network)})
 		}
 		for _, p := range d.policies {
 			for _, ports := range portsToAll(p, holders) {

@@ -37,6 +37,7 @@ func (f *Feature) Judge(sandboxID string, protocol netstate.Protocol, to netip.A
 		return out
 	}
 	out.Allowed = to == netip.AddrPortFrom(f.DNS, dnsPort) && protocol != netstate.SCTP
+	out.Refused = !out.Passes() && protocol == netstate.TCP && !r.waits(v, sandboxID, to.Addr(), owners())
 	return out
 }
 

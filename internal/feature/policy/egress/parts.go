@@ -59,7 +59,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 			return nil, err
 		}
 		for _, p := range ports {
-			add(p.owner, append(p.policies(confinement), f.resolving(p)...))
+			add(p.owner, slices.Concat(p.policies(confinement), p.awaiting(confinement), f.resolving(p)))
 		}
 		if !confinement.Audit {
 			add(sb.Owner(), sourceCheck(sb.Runtime.Uplink, v.Members(id)))
@@ -100,7 +100,7 @@ func plannedSandboxes(v *cnm.View, c *cnm.Change) []string {
 	for _, pair := range c.Networks {
 		ids = append(ids, allowedBy(v, cmp.Or(pair.Is, pair.Was), cnm.ChangedEgressPolicies(pair))...)
 	}
-	for _, networkID := range c.Duplicated {
+	for _, networkID := range slices.Concat(c.Duplicated, settlingNetworks(v, c)) {
 		for _, ep := range v.EndpointsOf(networkID) {
 			ids = append(ids, ep.SandboxID)
 		}
@@ -113,6 +113,8 @@ func plannedSandboxes(v *cnm.View, c *cnm.Change) []string {
 type port struct {
 	owner, link string
 	addresses   []netip.Addr
+	// network is nil for the port on Docker's gateway bridge.
+	network *cnm.Network
 }
 
 // ports returns the bridge ports of a sandbox. It also returns the endpoints that have an interface but no bridge port.
@@ -126,7 +128,7 @@ func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) (out []port, unbridged []*
 		for _, part := range parts {
 			for _, link := range part.Links {
 				if part.Owner == ep.Owner() && part.Namespace == "" && link.Master != "" {
-					out = append(out, port{ep.Owner(), link.Name, cnm.Addresses(ep)})
+					out = append(out, port{ep.Owner(), link.Name, cnm.Addresses(ep), v.Network(ep.NetworkID)})
 				}
 			}
 		}
@@ -135,7 +137,7 @@ func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) (out []port, unbridged []*
 		}
 	}
 	if uplink := sb.Runtime.Uplink; uplink.Gateway != "" {
-		out = append(out, port{sb.Owner(), uplink.Gateway, uplink.Addresses()})
+		out = append(out, port{sb.Owner(), uplink.Gateway, uplink.Addresses(), nil})
 	}
 	return out, unbridged, nil
 }
