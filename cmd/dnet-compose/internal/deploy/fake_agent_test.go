@@ -159,8 +159,3 @@ func (a *fakeAgent) ReleaseHeld(ctx context.Context, r mounted.Release) (kept []
 	})
 	return kept, err
 }
-
-func (a *fakeAgent) DeleteCopies(ctx context.Context, d mounted.Deletion) error {
-	d.Directory, d.Mounted = a.host.root+d.Directory, a.paths(d.Mounted)
-	return a.site.step(ctx, true, func() error { return a.store.DeleteCopies(ctx, d) })
-}

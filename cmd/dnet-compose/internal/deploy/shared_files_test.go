@@ -274,29 +274,15 @@ func TestUploadsAreNotDescribed(t *testing.T) {
 	})
 }
 
-func TestDownWithVolumesLeavesNoSecret(t *testing.T) {
+func TestDownTouchesNoBindMount(t *testing.T) {
 	withConfiguration(t, "host1;host2 web", func(s *fakeSite) {
-		s.writeInCheckout("conf/edited", "original", 0o644)
-		s.Track("conf")
 		s.writeInCheckout("token", "second token", 0o644)
 		s.succeeds("up")
-		s.writeAs("host2", "conf/edited", "saved", false)
-		s.writeAs("host2", "conf/upload", "upload", false)
-
-		const all = "map[conf/edited:saved conf/page:page conf/upload:upload token:second token]"
-		s.succeeds("down")
-		s.succeeds("down --volumes --dry-run", "delete the unchanged copies")
-		s.hasFiles("host2", all)
 
 		s.succeeds("down --volumes --yes")
-		s.hasFiles("host2", "map[conf/edited:saved conf/upload:upload]")
-		for _, secret := range []string{"first token", "second token"} {
-			if paths := s.findOnHost(s.host("host2"), secret); len(paths) > 0 {
-				s.t.Errorf("%s is still in %v", secret, paths)
-			}
+		s.hasFiles("host2", "map[conf/page:page token:second token]")
+		if len(s.findOnHost(s.host("host2"), "first token")) == 0 {
+			s.t.Error("the replaced version is gone")
 		}
-
-		s.succeeds("up")
-		s.hasFiles("host2", all)
 	})
 }

@@ -56,7 +56,6 @@ func newFileSite(t *testing.T, model *types.Project, hosts string) *fileSite {
 
 func newTreeReport(trees ...mounted.Tree) *mounted.Report {
 	report := newFileReport()
-	report.SetsFilesAside = true
 
 	for _, tree := range trees {
 		report.Trees[tree.Real] = tree

@@ -57,28 +57,6 @@ func TestConflictOffersOnlyRemediesThatKeepTheHostsFile(t *testing.T) {
 	}
 }
 
-// Such a host does not report which files a container has deleted, so a new file may be one of them.
-func TestOldAgentGetsNoNewFileBesideData(t *testing.T) {
-	model := loadMounts(t, "./site:/site")
-
-	for _, test := range []struct {
-		files   contents
-		refusal string
-	}{
-		{contents{"index": "2"}, ""},
-		{contents{"index": "1", "installer": "1"}, "upgrade it first"},
-	} {
-		s := newFileSite(t, model, "a;b web")
-		s.setFiles(sitePath, test.files, contents{"index": "1"})
-		s.track(sitePath)
-		s.B.WrittenMounts = []string{sitePath}
-		s.B.Files.SetsFilesAside = false
-
-		_, planned := s.stageFiles()
-		checkRefusal(t, planned, test.refusal)
-	}
-}
-
 func TestFilesThatOnlyGitCanJudge(t *testing.T) {
 	writable, readOnly, whole := loadMounts(t, "./site:/site"), loadMounts(t, "./site:/site:ro"), loadMounts(t, ".:/app:ro")
 	failed := mounted.Listing{Failure: errors.New("dubious ownership")}

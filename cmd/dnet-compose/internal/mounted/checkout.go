@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/internal/kernel/fileid"
 )
 
@@ -42,7 +43,7 @@ func (c CheckoutID) isSameDirectory(other CheckoutID) bool {
 	return c.HostName == other.HostName && c.Directory == other.Directory
 }
 
-// Checkout names the embedded field of a Mark. gob matches fields by name, and the agents and clients of 0.10.0 use this one.
+// Checkout names the embedded field of a Mark. gob matches fields by name, and the agents and clients of 0.11.0 use this one.
 type Checkout = CheckoutID
 
 // Mark says that a checkout has had a version of a file. The host of the file stores it, so that it holds for every

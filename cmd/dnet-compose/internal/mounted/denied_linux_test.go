@@ -37,21 +37,3 @@ func TestChangeInAClosedDirectoryIsDenied(t *testing.T) {
 		}
 	}
 }
-
-func TestFailedDeletionIsRepeated(t *testing.T) {
-	p := newPair(t)
-	p.sh(p.project, "mkdir conf; echo secret >conf/key")
-	p.copy("conf", "")
-	p.sh(p.host, "chmod 555 conf")
-
-	deletion := Deletion{Project: "app", Directory: p.host}
-	var err error
-	p.check(kerneltest.WithoutCapabilities(func() { err = p.store.DeleteCopies(t.Context(), deletion) }))
-	if err == nil {
-		t.Error("a file in a read-only directory counts as deleted")
-	}
-
-	p.sh(p.host, "chmod 755 conf")
-	p.check(p.store.DeleteCopies(t.Context(), deletion))
-	p.has("find . -name key", "")
-}

@@ -135,22 +135,6 @@ func TestClaimsAndPinsNeedNoHardLinks(t *testing.T) {
 	p.keeps("cat pinned/*/*/a", "1 1")
 }
 
-func TestDeletedCopiesLeaveNoRecord(t *testing.T) {
-	p := newPair(t)
-	p.sh(p.project, "mkdir -p conf/d conf/e; echo 1 | tee conf/d/a conf/e/a")
-	p.copy("conf", "")
-	p.sh(p.host, "echo own >conf/e/upload")
-
-	p.check(p.store.DeleteCopies(t.Context(), Deletion{Project: "app", Directory: p.host}))
-	p.has("find conf | sort", "conf conf/e conf/e/upload")
-
-	// In a writable mount, a recorded file that is missing would never come back.
-	tree := p.scan(p.host, "conf", nil).Trees["conf"]
-	if removed := tree.listRemoved(); len(removed) > 0 || !tree.Entries["e"].Unchanged {
-		t.Errorf("%q count as deleted by a container, and the remaining directory is %+v", removed, tree.Entries["e"])
-	}
-}
-
 func TestEvictionRemovesTheOldestVersions(t *testing.T) {
 	p := newPair(t)
 	p.sh(p.host, `for i in $(seq 10 21); do mkdir $i; echo $i >$i/a; done; echo key >10/key

@@ -55,30 +55,3 @@ volumes: {data: , lent: {external: true}}`), "a web;b web db")
 	staging := Down(p, s.Survey, plan.Request{Services: p.All(), Selectors: []string{"--project-name=staging"}}, Removal{})
 	projecttest.Contains(t, "down beside an orphan", outline(staging), "dnet compose --project-name=staging --profile '*' down --remove-orphans")
 }
-
-func TestOnlyDownWithVolumesOfAllServicesDeletesCopies(t *testing.T) {
-	p := surveytest.Place(t, projecttest.Load(t, "services: {web: {image: x}}"), "a web;b web")
-	s := surveytest.NewSite()
-	surveytest.StartContainer(s.B, "web")
-
-	for _, test := range []struct {
-		named         []string
-		volumes, want bool
-	}{{nil, true, true}, {nil, false, false}, {[]string{"web"}, true, false}} {
-		planned := Down(p, s.Survey, plan.Request{Named: test.named, Services: p.All()}, Removal{Volumes: test.volumes})
-		if got := strings.Contains(outline(planned), "delete the unchanged copies"); got != test.want {
-			t.Errorf("%+v: %s", test, outline(planned))
-		}
-	}
-}
-
-func TestDownKeepsTheCopiesBehindAnotherContainersVolume(t *testing.T) {
-	p := surveytest.Place(t, projecttest.Load(t, "services: {web: {image: x}}"), "a web;b web")
-	s := surveytest.NewSite()
-	s.B.Volumes = []survey.Volume{{Name: "conf", Driver: "local", Options: map[string]string{"o": "bind", "device": "/srv/app/conf"}}}
-	s.B.Containers = []survey.Container{{ID: "visitor", Mounts: []survey.Mount{{Type: "volume", Name: "conf", Source: "/volumes/conf"}}}}
-
-	planned := Down(p, s.Survey, plan.Request{Services: p.All()}, Removal{Volumes: true})
-	deletion, _ := planned.Actions[len(planned.Actions)-1].(plan.DeleteCopies)
-	projecttest.Prints(t, "the paths that stay", deletion.Mounted, "[/srv/app/conf]")
-}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
@@ -95,7 +94,7 @@ func (e *Executor) checkLateWrites(ctx context.Context, h *fleet.Host, action pl
 
 	if action.HoldsFiles {
 		kept, err := h.Link.Agent.ReleaseHeld(ctx, mounted.Release{Project: e.Project.Name, Directory: e.Project.Directory()})
-		if err != nil && !errors.Is(err, agent.ErrOldAgent) { // such an agent holds no file
+		if err != nil {
 			return cnm.Wrap(h.Name, err)
 		}
 		written = append(written, kept...)
