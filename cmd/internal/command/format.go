@@ -12,7 +12,7 @@ import (
 	"text/template"
 
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/docker/libnetwork/internal/cnm"
 )

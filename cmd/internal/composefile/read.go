@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/docker/libnetwork/cmd/internal/declaration"
 	"github.com/docker/libnetwork/cmd/internal/inputfile"

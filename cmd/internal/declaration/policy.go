@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/docker/libnetwork/cmd/internal/inputfile"
 	"github.com/docker/libnetwork/httpapi"

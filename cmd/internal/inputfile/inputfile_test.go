@@ -33,6 +33,14 @@ func TestEncodings(t *testing.T) {
 	}
 }
 
+func TestParseAcceptsWhatComposeAccepts(t *testing.T) {
+	for _, text := range []string{"test: [CMD, curl, -f, http://localhost/ping?full=1]", "a: &app.env 1\nb: *app.env"} {
+		if _, err := Parse("f", []byte(text)); err != nil {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
 func TestParseRefuses(t *testing.T) {
 	doubling := "a0: &a0 x\n"
 	for i := range 40 {
@@ -44,6 +52,9 @@ func TestParseRefuses(t *testing.T) {
 		{"a: &a " + strings.Repeat("x", 1<<15) + "\nb: [" + strings.Repeat("*a,", 1<<10) + "]", "expands beyond"},
 		{"a: &a\n  <<: *a", `line 2: anchor "a" contains itself`},
 		{strings.Repeat("[", 200) + strings.Repeat("]", 200), "nested deeper"},
+		{"a: 1\nb: [c\nd: e", "f: line 3: did not find expected ',' or ']' while parsing a flow sequence that begins on line 2"},
+		{"a: [*]", `write "*" in quotes`},
+		{"a:\n- *.example.org", `write "*.example.org" in quotes`},
 		{"a:\n\tb: c", "line 2 is indented with a tab"},
 		{"{\n\"a\": \"\xe9\"}", "line 2: is not UTF-8"},
 	} {

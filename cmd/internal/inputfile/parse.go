@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // These are the maximum nesting depth, number of values and size of an input file. They apply after YAML aliases are
@@ -38,7 +38,7 @@ func Parse(name string, text []byte) ([]*yaml.Node, error) {
 	}
 	all, err := parse(text)
 	if err != nil {
-		return nil, invalid("%s: %s", name, Shorten(strings.TrimPrefix(err.Error(), "yaml: ")))
+		return nil, invalid("%s: %s", name, Shorten(err.Error()))
 	}
 	var out []*yaml.Node
 	e := expansion{open: make(map[*yaml.Node]bool)}
@@ -74,9 +74,25 @@ func parseYAML(text []byte) (out []*yaml.Node, _ error) {
 			return out, nil
 		}
 		if err != nil {
-			return nil, withHint(err, text)
+			return nil, withHint(simplifySyntaxError(err), text)
 		}
 		out = append(out, document.Content...)
+	}
+}
+
+// simplifySyntaxError keeps the line and the cause of an error, and drops the name of the YAML library's stage.
+func simplifySyntaxError(err error) error {
+	located, isLocated := errors.AsType[*yaml.LoadError](err)
+
+	switch {
+	case !isLocated:
+		return err
+	case located.Mark.Line == 0:
+		return errors.New(located.Message)
+	case located.ContextMark.Line > 0 && located.ContextMark.Line != located.Mark.Line:
+		return fmt.Errorf("line %d: %s %s that begins on line %d", located.Mark.Line, located.Message, located.ContextMsg, located.ContextMark.Line)
+	default:
+		return fmt.Errorf("line %d: %s", located.Mark.Line, located.Message)
 	}
 }
 
@@ -88,7 +104,7 @@ func withHint(err error, text []byte) error {
 		if bytes.HasPrefix(bytes.TrimLeft(line, " "), []byte("\t")) {
 			return fmt.Errorf("%w; line %d is indented with a tab, and YAML needs spaces", err, number)
 		}
-		if !strings.Contains(err.Error(), "expected alphabetic or numeric character") {
+		if !strings.Contains(err.Error(), "expected alphabetic or numeric character") && !strings.Contains(err.Error(), "unknown anchor") {
 			continue
 		}
 		if found := wildcard.FindSubmatch(line); found != nil {

@@ -3,7 +3,7 @@ package project
 import (
 	"bytes"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // Replaced is a value that takes the place of the project's, instead of being merged with it.
