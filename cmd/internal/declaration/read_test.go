@@ -100,7 +100,7 @@ func TestReadRefuses(t *testing.T) {
 		"x-a: &a {internal: true}": "declares nothing",
 		"networks: {a: {enable_ipv6: false, ipam: {config: [subnet: 'fd00::/64']}}}": "enable_ipv6 is false",
 		"networks: [" + strings.Repeat("a,", 100) + "]":                              "and 89 more errors",
-		"networks: {a: {}":                                      "standard input: line 1",
+		"networks: {a: {}":                                      "that begins on line 1",
 		"networks:\n  a:\n    subnet: x":                        `standard input:3: networks.a: key "subnet": want one of driver, driver_opts`,
 		"networks:\n  a:\n  a:\n":                               `:3: networks: "a" is already defined on line 2`,
 		"networks:\n  a: 3":                                     `:2: networks.a: "3": want a mapping`,

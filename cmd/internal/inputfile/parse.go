@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -166,19 +167,32 @@ func ParseJSON(text []byte) ([]*yaml.Node, error) {
 			stack = stack[:len(stack)-1]
 			continue
 		case json.Delim('{'):
-			node.Kind, stack = yaml.MappingNode, append(stack, node)
+			node.Kind, node.Tag, stack = yaml.MappingNode, "!!map", append(stack, node)
 		case json.Delim('['):
-			node.Kind, stack = yaml.SequenceNode, append(stack, node)
-		case nil:
-			node.Value = "null"
+			node.Kind, node.Tag, stack = yaml.SequenceNode, "!!seq", append(stack, node)
 		default:
-			node.Value = fmt.Sprint(token)
-			if _, is := token.(string); is {
-				node.Style = yaml.DoubleQuotedStyle
-			}
+			setScalar(node, token)
 		}
-		node.Tag = node.ShortTag()
 		parent.Content = append(parent.Content, node)
+	}
+}
+
+// setScalar gives a node the value and the tag of a JSON string, number, Boolean or null.
+func setScalar(node *yaml.Node, token json.Token) {
+	node.Value = fmt.Sprint(token)
+
+	switch token.(type) {
+	case nil:
+		node.Value, node.Tag = "null", "!!null"
+	case string:
+		node.Style, node.Tag = yaml.DoubleQuotedStyle, "!!str"
+	case bool:
+		node.Tag = "!!bool"
+	default:
+		node.Tag = "!!int"
+		if _, err := strconv.ParseInt(node.Value, 10, 64); err != nil {
+			node.Tag = "!!float"
+		}
 	}
 }
 

@@ -38,7 +38,7 @@ type scene struct {
 const (
 	anonymous = "0123456789012345678901234567890123456789012345678901234567890123"
 
-	ownData = ";service db: own-data"
+	ownData = ";service db: own-data=/data"
 
 	withPath   = `{db: {image: x, volumes: ["./data:/data"]}}`
 	withBackup = `{db: {image: x, volumes: ["data:/data"]}, backup: {image: x, profiles: [tools], volumes: ["data:/in:ro"]}}`
@@ -343,7 +343,7 @@ func TestTaskGetsTheLiveCopy(t *testing.T) {
 		{"a line in compose.hosts", scene{withBackup, "a backup;b db", onB}, "[b]", "refused:...that host's line", ""},
 		{"replicas", scene{withBackup, "a db;b db", onB + "; a live db data; a runs db data"}, "[a b]", "", ""},
 		{"no record", scene{withBackup, "a;b db", "b runs db data"}, "[b]", "warning:...does not get the copy of volume data on b", ""},
-		{"a lost host", scene{withBackup, "a;b db", "d live db data"}, "[]", "refused:...d, which is not in...stateful.md", "refused:...on d"},
+		{"a lost host", scene{withBackup, "a;b db", "d live db data"}, "[]", "refused:...d, which is not in...up --leave-data db", "refused:...on d"},
 		{"a deleted volume", scene{withBackup, "a;b db", "b live db data"}, "[b]", "refused:", "warning:...deleted on b"},
 		{"a part of a directory", scene{paths, "a;b db", "b live db /srv/app/data; b runs db /srv/app/data"}, "[b]", "refused:...is on b", ""},
 		{"a path without a record", scene{samePath, "a;b db", "b runs db /srv/app/data"}, "[b]", "warning:...on b", ""},

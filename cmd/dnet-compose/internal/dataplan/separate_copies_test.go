@@ -4,12 +4,13 @@ import "testing"
 
 func TestNewSeparateCopyIsRefused(t *testing.T) {
 	const (
-		replicas = "refused:...of which each of a, b has a separate copy...service db: own-data"
+		replicas = "refused:...of which each of a, b would have a separate copy...service db: own-data=/data"
 		reader   = `refused: service "db" writes to volume data on b, so the containers of view on a do not see its files`
 		task     = "refused:...the containers of backup on a do not see"
 
 		onA, onB   = "a live db data; a runs db data", "b live db data; b runs db data"
 		pathReader = `{db: {image: x, volumes: ["./data:/data"]}, view: {image: x, volumes: ["./data:/data:ro"]}}`
+		twoMounts  = `{db: {image: x, volumes: ["data:/data", "./logs:/logs", "./conf:/conf:ro"]}}`
 		pathOnB    = "b live db /srv/app/data; b has /srv/app/data"
 	)
 
@@ -32,7 +33,10 @@ func TestNewSeparateCopyIsRefused(t *testing.T) {
 		{"a reader beside named replicas", scene{withReader, "a view;b db;c db;service db: named", ""}, "", "refused:...view on a"},
 
 		{"own-data", scene{"", "a db;b db" + ownData, onA}, "", ""},
-		{"own-data of the reader", scene{withReader, "a;b db;service view: own-data", ""}, "", ""},
+		{"own-data of another mount", scene{twoMounts, "a db;b db" + ownData, ""}, "", "refused:...service db: own-data=/logs"},
+		{"one refusal for two mounts", scene{twoMounts, "a db;b db", ""}, "", "refused:...service db: own-data=/data own-data=/logs"},
+		{"own-data without a path", scene{twoMounts, "a db;b db;service db: dnsrr own-data", ""}, "", "refused:...service db: dnsrr own-data=/data own-data=/logs"},
+		{"own-data of the reader", scene{withReader, "a;b db;service view: own-data=/data", ""}, "", ""},
 		{"named", scene{withReader, "a db view;b db;service db: named", ""}, "", ""},
 		{"a task follows the data", scene{withBackup, "a;b db", ""}, "", ""},
 		{"NFS", scene{`{db: {image: x, volumes: ["nfs:/data"]}}`, "a db;b db", ""}, "", ""},

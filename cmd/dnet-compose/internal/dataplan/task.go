@@ -184,7 +184,7 @@ func (p *Planner) refuseTask(task string, h *survey.Facts, live versions.Copy) {
 	switch {
 	case owner == nil:
 		where += ", which " + p.describeFate(live)
-		remedy = "to restore a backup, first start the data's service with --leave-data, as " + plan.RestoreGuide + " describes"
+		remedy = "to restore a backup, first start the data's service without its data: " + p.UpCommand("--leave-data", live.Service)
 	case p.project.IsNamed(task) || owner.Unlisted:
 		remedy = "to run it there, put it on that host's line in " + p.project.FileName()
 	default:

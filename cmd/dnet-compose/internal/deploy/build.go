@@ -22,7 +22,10 @@ func (j *job) surveyImages(ctx context.Context) ([]string, survey.Survey, error)
 		return nil, survey.Survey{}, err
 	}
 
-	found, err := j.survey(ctx, surveyor.Scope{Lock: true, Images: services})
+	found, err := j.survey(ctx, surveyor.Scope{Lock: true, Images: services, Record: j.unnamedOverride != ""})
+	if err == nil {
+		err = j.checkOverride(found.Record, new(plan.Plan))
+	}
 
 	return services, found, err
 }

@@ -139,8 +139,15 @@ func TestDevelopersOverride(t *testing.T) {
 		}
 		s.fails("run web", "--file compose.yaml")
 		s.succeeds("up --dry-run", "would ask: compose.override.yaml often has settings for development")
+		s.writeInCheckout("compose.override.yaml", "services: {}", 0o644)
 		s.succeeds("up --yes")
-		s.succeeds("restart")
+		for _, line := range []string{"restart", "up", "run web", "build"} {
+			s.succeeds(line)
+		}
+
+		s.writeInCheckout("compose.override.yaml", "services: {web: {ports: ['9229:9229']}}", 0o644)
+		s.fails("up", "--yes")
+		s.fails("run web", "--file compose.yaml")
 	})
 }
 

@@ -152,7 +152,7 @@ func TestLostDataNeedsConsent(t *testing.T) {
 			s.deployDatabase()
 			lose(s)
 
-			s.fails("up --yes", "its data on host2, which "+fate, "volume app_data, last seen in use at 2000-", "stateful.md",
+			s.fails("up --yes", "its data on host2, which "+fate, "volume app_data, last seen in use at 2000-", "restore your backup",
 				"1. dnet compose up --leave-data db\n")
 			s.did("")
 
@@ -183,8 +183,8 @@ func TestDeletedVolumeAndLostReplicaOnlyWarn(t *testing.T) {
 		s.succeeds("up", `warning: service "db" starts without its data: volume app_data has been deleted on host2`)
 
 		s.place(databaseOfApp, "host1 db;host2 db")
-		s.fails("up --yes", "service db: own-data")
-		s.place(databaseOfApp, "host1 db;host2 db;service db: own-data")
+		s.fails("up --yes", "service db: own-data=/data")
+		s.place(databaseOfApp, "host1 db;host2 db;service db: own-data=/data")
 		s.succeeds("up")
 
 		// An earlier release has needed no option for that.
@@ -194,7 +194,7 @@ func TestDeletedVolumeAndLostReplicaOnlyWarn(t *testing.T) {
 
 		s.place(databaseOfApp, "host1 db;host2")
 		s.succeeds("up --leave-data db")
-		s.place(databaseOfApp, "host1 db;host2 db;service db: own-data")
+		s.place(databaseOfApp, "host1 db;host2 db;service db: own-data=/data")
 		s.succeeds("up", "another replica has newer data")
 	})
 }
@@ -240,7 +240,7 @@ func TestReadOnlyVolumeMoves(t *testing.T) {
 
 	for writer, needsConsent := range map[string]bool{"": true, ", fill: {image: app, volumes: ['data:/data']}": false} {
 		withSite(t, func(s *fakeSite) {
-			lines := map[bool]string{true: "host2 db;host3", false: "service fill: own-data;host2 db fill;host3"}[needsConsent]
+			lines := map[bool]string{true: "host2 db;host3", false: "service fill: own-data=/data;host2 db fill;host3"}[needsConsent]
 			text := strings.Replace(file, "%s", writer, 1)
 			s.Image("host1", "app", "1")
 			s.place(text, lines)
@@ -267,7 +267,7 @@ func TestCopyThatAnotherServiceMountsIsNotSuperseded(t *testing.T) {
 		s.succeeds("up")
 		s.SetVolume("host2", "app_data", "old")
 
-		s.place(file, "host2 view;host3 db;service view: own-data")
+		s.place(file, "host2 view;host3 db;service view: own-data=/data")
 		s.succeeds(move)
 		s.SetVolume("host3", "app_data", "new")
 		s.succeeds("down")
@@ -304,5 +304,26 @@ func TestMoveNoticesAWriteThatKeepsTheSize(t *testing.T) {
 
 		s.after(30*time.Second, func() { s.hosts[1].volumes["app_data"].id = "new" })
 		s.fails(move, "was written during the copy")
+	})
+}
+
+func TestBareOwnDataStopsOnlyUp(t *testing.T) {
+	withSite(t, func(s *fakeSite) {
+		s.Image("host1", "app", "1")
+		s.place(databaseOfApp, "host1 db;host2 db;service db: own-data=/data")
+		s.succeeds("up")
+		s.edit("image: app", "image: app, environment: {VERSION: two}")
+		s.succeeds("up")
+
+		s.lines = strings.Replace(s.lines, "=/data", "", 1)
+		s.fails("up --yes", "replace that line in compose.hosts: service db: own-data=/data")
+		s.succeeds("ps")
+		s.succeeds("rollback db")
+
+		s.via("host1", func() {
+			if output := s.succeeds("ps"); strings.Contains(output, "own-data") {
+				s.t.Errorf("the record has lost the option:\n%s", output)
+			}
+		})
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/target"
@@ -138,7 +139,7 @@ func (s *fakeSite) loadOnLaptop(ctx context.Context, original *source, added ...
 
 	// The saved override is the one file that a command writes without an agent.
 	loaded.written = new(files)
-	loaded.written.Files = []string{filepath.Join(s.laptop.root, files.Files[0])}
+	loaded.written.Files = lists.Map(files.Files[:len(s.laptop.files)], func(path string) string { return filepath.Join(s.laptop.root, path) })
 
 	if loaded.placed, err = project.New(parsed, lines); err != nil {
 		return nil, err

@@ -103,7 +103,7 @@ func TestVolumeOfAnImageIsData(t *testing.T) {
 func TestReplicasWithDataKeepTheirImage(t *testing.T) {
 	withSite(t, func(s *fakeSite) {
 		s.Pull("host1", "app", "v16")
-		s.place(databaseOfApp, "host2 db;host3 db;service db: own-data")
+		s.place(databaseOfApp, "host2 db;host3 db;service db: own-data=/data")
 		s.succeeds("up")
 
 		s.Pull("host1", "app", "v17")

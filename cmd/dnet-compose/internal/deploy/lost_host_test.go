@@ -152,7 +152,7 @@ func TestFirstRefusalHasAllStepsAfterTheLossOfAServer(t *testing.T) {
 			"1. dnet --host ssh://host2 cluster recover\n"+
 			"2. in compose.hosts, move db, uploads to the line of another host, and keep the lost host's line\n"+
 			"3. dnet compose up --without host1 --leave-data db --leave-data uploads db uploads\n"+
-			"4. restore your backup, as docs/guides/stateful.md describes\n"+
+			"4. restore your backup with the service's own tool, as in: dnet compose exec -T db TOOL <BACKUP\n"+
 			"5. dnet compose up --without host1\n")
 
 		s.place(withTwoVolumes, "host1 web;host2 web db uploads")

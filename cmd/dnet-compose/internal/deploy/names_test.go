@@ -172,7 +172,7 @@ func TestReplicasAreNeverSuperseded(t *testing.T) {
 	withSite(t, func(s *fakeSite) {
 		s.moveDatabase()
 
-		s.place(databaseOfApp, "host1 db;host2 db;host3;service db: own-data")
+		s.place(databaseOfApp, "host1 db;host2 db;host3;service db: own-data=/data")
 		s.succeeds("up --leave-data db")
 		s.wantSuperseded("")
 	})

@@ -55,13 +55,13 @@ func TestPsNotesSeparateCopiesAndOrphans(t *testing.T) {
 		web      = "web: {image: app, volumes: ['uploads:/uploads']}"
 		volumes  = "\nvolumes: {uploads: {}}"
 		separate = `service "web" writes to volume app_uploads, of which each of host1, host2 has a separate copy; ` +
-			"if that is intended, add to compose.hosts: service web: own-data"
+			"if that is intended, add to compose.hosts: service web: own-data=/uploads"
 		orphan = `host2 still runs service "cron", which the Compose files no longer have; to remove it, run: dnet compose up --remove-orphans`
 	)
 
 	withSite(t, func(s *fakeSite) {
 		s.Image("host1", "app", "1")
-		s.place("services: {"+web+", cron: {image: app}}"+volumes, "host1 web;host2 web cron;service web: own-data")
+		s.place("services: {"+web+", cron: {image: app}}"+volumes, "host1 web;host2 web cron;service web: own-data=/uploads")
 		s.succeeds("up")
 
 		s.place("services: {"+web+"}"+volumes, "host1 web;host2 web")

@@ -117,6 +117,10 @@ func (j *job) checkSelection(record *versions.Record) (plan.Plan, error) {
 		return checked, nil
 	}
 
+	if err := j.checkOverride(record, &checked); err != nil {
+		return checked, err
+	}
+
 	if j.typedVerb == "up" {
 		for _, variable := range j.source.selection.ListIgnored(j.source.Project) {
 			checked.Note("note: %s of .env is not used, because %s selects the project", variable, j.project.FileName())

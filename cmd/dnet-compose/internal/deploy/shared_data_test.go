@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -184,4 +185,29 @@ func TestProjectBuildsATagThatAnotherHasBuilt(t *testing.T) {
 			s.t.Errorf("a project without a build runs the image %s", image)
 		}
 	})
+}
+
+func TestTakeOverStartsNoServiceWithoutItsData(t *testing.T) {
+	const withMount = `{services: {db: {image: app, network_mode: none, volumes: ["data:/data", "%s:/more"]}}, volumes: {data: {name: pgdata}, more: {%s}}}`
+
+	for name, c := range map[string]struct{ source, before, after, refusal string }{
+		"a volume": {"more", "name: app_more", "name: store_more", "has its data in volume app_more on host3, and would get volume store_more"},
+		"a path":   {"./more", "", "", `has its data in "/srv/app/more" on host3, and would get "/srv/store/more"`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withShop(t, func(s *fakeSite) {
+				s.must(os.MkdirAll(filepath.Join(s.host("host3").root, "/srv/app/more/rows"), 0o755))
+				s.useTarget("app", fmt.Sprintf(withMount, c.source, c.before))
+				s.succeeds("up")
+				s.succeeds("down")
+
+				s.useTarget("store", fmt.Sprintf(withMount, c.source, c.after))
+				s.fails("up --yes --take-over=app", c.refusal, "up --leave-data db --take-over app")
+				s.did("")
+
+				s.succeeds("up --take-over=app --leave-data db")
+				s.succeeds("up --take-over=app") // the former project's entries are adopted only once
+			})
+		})
+	}
 }

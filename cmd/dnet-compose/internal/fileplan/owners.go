@@ -105,7 +105,7 @@ func (p *Planner) refuseDirectory(other rival, hosts []*survey.Facts) {
 
 	if other.directory == p.project.Directory() {
 		text += fmt.Sprintf("\nif you mean project %s, leave out --project-name, and have this line in %s:\nproject: name %[1]s\n"+
-			"if you have renamed the project, hand its directory and data over; a volume without the key name stays behind:\n%[3]s",
+			"if you have renamed the project, hand its directory and data over; first give each volume its present name with the key name:\n%[3]s",
 			other.project, p.project.FileName(), plan.Numbered(p.listHandOverCommands(other, hosts)))
 	}
 

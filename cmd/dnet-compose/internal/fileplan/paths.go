@@ -3,6 +3,7 @@ package fileplan
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
@@ -43,10 +44,10 @@ func (p *Planner) CheckPaths(h *survey.Facts, services, moving []string) plan.Pl
 					"with the copy on %s since %s; move that copy to this path, or to start empty, create the path there",
 					h.Name, path, name, mark.Project, mark.Successor, versions.FormatTime(mark.Time))
 			} else if slices.Contains(p.project.Checkout.PersonalPaths, path) {
-				p.Refuse("%s lacks %q, which service %q mounts; this machine has made that path from ~ or .., so it means nothing there: "+
-					"write the path that it has on the hosts, or move it into the project", h.Name, path, name)
+				p.Refuse("%s is missing on %s; this machine has expanded ~ or .. in the Compose file, and the result means nothing there: "+
+					"write the path that it has on the hosts, or move it into the project", mergeQuoted(path), plan.Merge(lists.Join, h.Name))
 			} else if isMissingLocally || belongsToSystem { // a copy from this host is no remedy
-				p.Refuse("%s lacks %q, which service %q mounts; create it there", h.Name, path, name)
+				p.Refuse("%s lacks %s, which service %q mounts; create it there", h.Name, mergeQuoted(path), name)
 			} else {
 				lists.AddOnce(&toCopy, path)
 			}
@@ -131,3 +132,9 @@ func summarizePaths(paths []string) string {
 	}
 	return lists.CommandLine(paths...)
 }
+
+// mergePaths names paths in a refusal that other mounts may share.
+func mergePaths(paths []string) plan.Merged { return plan.Merge(summarizePaths, paths...) }
+
+// mergeQuoted is mergePaths for the source of a mount.
+func mergeQuoted(path string) plan.Merged { return plan.Merge(lists.Join, strconv.Quote(path)) }

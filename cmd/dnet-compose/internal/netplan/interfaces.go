@@ -109,11 +109,11 @@ func (p *Planner) checkNetworkManagers(key string) {
 	}
 }
 
-// checkReadersOfExternal refuses to put a proxy, or a service behind one, on another project's network that has one interface.
+// checkReadersOfExternal refuses to put a service whose port a proxy reads from Docker on another project's network, if that
+// network has one interface.
 func (p *Planner) checkReadersOfExternal(key string) {
 	for _, name := range p.listServicesOn(key) {
-		s := p.project.Services[name]
-		if !p.project.ReadsDockerPorts(s) && !p.project.LeavesPortToProxy(s) {
+		if !p.project.LeavesPortToProxy(p.project.Services[name]) {
 			continue
 		}
 

@@ -25,13 +25,10 @@ type Interfaces struct {
 // chooseInterfaces returns the value of Set.Interfaces. A line decides first, and then the network that exists. A new network
 // has one interface, unless something needs the second.
 func chooseInterfaces(p *project.Project, s survey.Survey, overlays map[string]string) map[string]Interfaces {
-	obstacle := cmp.Or(
-		p.FindPortReader(func(key string) bool {
-			hasOne, _ := s.FindInterfaces(p, key, overlays[key])
-			return !hasOne // otherwise Docker lists no ports, whatever the project's own networks have
-		}),
-		findDockerObstacle(p, s),
-	)
+	mayHaveProxy := func(key string) bool {
+		hasOne, _ := s.FindInterfaces(p, key, overlays[key])
+		return !hasOne // otherwise Docker lists no ports, whatever the project's own networks have
+	}
 
 	out := map[string]Interfaces{}
 	for key, name := range overlays {
@@ -40,8 +37,13 @@ func chooseInterfaces(p *project.Project, s survey.Survey, overlays map[string]s
 			continue // it has no gateway, or the Compose file has its options
 		}
 
-		choice := Interfaces{Obstacle: obstacle}
+		var choice Interfaces
 		choice.HasOne, choice.Exists = s.FindInterfaces(p, key, name)
+
+		// Log viewers and watchdogs mount Docker's socket too, so a socket alone is no reason to change a network that works.
+		countsSockets := !choice.HasOne
+		choice.Obstacle = cmp.Or(p.FindPortReader(mayHaveProxy, countsSockets), findDockerObstacle(p, s))
+
 		wantsOne := p.HasNetworkOption(key, cnm.OptOneInterface)
 		choice.IsChosen = wantsOne || p.HasNetworkOption(key, project.OptTwoInterfaces)
 
@@ -51,7 +53,7 @@ func chooseInterfaces(p *project.Project, s survey.Survey, overlays map[string]s
 		case choice.Exists || !isConverted:
 			choice.One = choice.HasOne
 		default:
-			choice.Obstacle = cmp.Or(obstacle, findObstacleToGateway(p, s, key))
+			choice.Obstacle = cmp.Or(choice.Obstacle, findObstacleToGateway(p, s, key))
 			choice.One = choice.Obstacle == ""
 		}
 		out[key] = choice

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
@@ -26,7 +28,8 @@ func (p *Planner) checkData(h *survey.Facts, service string) {
 			case !p.hasUsedData(h, mount) || p.isSucceededBy(other):
 				p.Refuse("on %s, service %q would write to %s, which service %[2]q of project %[4]s has\n"+
 					"to give this project its own, %s\nto share it, %s\n%s",
-					h.Name, service, describe(mount), other, adviseOwn(mount), p.adviseSharing(service, mount), p.adviseTakeOver(other))
+					h.Name, service, plan.Merge(lists.Join, describe(mount)), other,
+					plan.Merge(joinSteps, adviseOwn(mount)), plan.Merge(joinSteps, p.adviseSharing(service, mount)), p.adviseTakeOver(other))
 			case !p.declaresSharing(h, other, service, mount):
 				p.Warn("%s: service %q shares %s with project %s; to part them, choose the project that starts afresh, %s, "+
 					"and run its up with --leave-data %[2]s; to keep sharing it, %[6]s",
@@ -35,6 +38,8 @@ func (p *Planner) checkData(h *survey.Facts, service string) {
 		}
 	}
 }
+
+func joinSteps(steps []string) string { return strings.Join(steps, "\nand ") }
 
 func describe(mount project.WrittenMount) string {
 	if mount.Volume != "" {

@@ -11,9 +11,6 @@ import (
 
 // This file builds the commands that messages print.
 
-// RestoreGuide says how to restore a backup.
-const RestoreGuide = "docs/guides/stateful.md"
-
 // Command returns a command line of dnet compose for the same project.
 func (r Request) Command(arguments ...string) string {
 	program := []string{"dnet", "compose"}
@@ -87,7 +84,8 @@ func (r Request) ListRestoreSteps(withoutData []string) []string {
 		alone.Named = r.Named
 	}
 
-	steps := []string{alone.UpCommand("--leave-data", withoutData...), "restore your backup, as " + RestoreGuide + " describes"}
+	restore := "restore your backup with the service's own tool, as in: " + r.Command("exec", "-T", withoutData[0]) + " TOOL <BACKUP"
+	steps := []string{alone.UpCommand("--leave-data", withoutData...), restore}
 	if isAll {
 		return steps
 	}

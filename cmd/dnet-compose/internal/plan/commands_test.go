@@ -24,7 +24,7 @@ func TestSuggestedCommandKeepsTheChosenData(t *testing.T) {
 }
 
 func TestOtherServicesStartAfterTheRestore(t *testing.T) {
-	const restore = "restore your backup, as " + RestoreGuide + " describes"
+	const restore = "restore your backup with the service's own tool, as in: dnet compose exec -T db TOOL <BACKUP"
 
 	steps := Request{Services: []string{"db", "migrate"}}.ListRestoreSteps([]string{"db"})
 	projecttest.Prints(t, "the steps", Numbered(steps), "1. dnet compose up --leave-data db db\n2. "+restore+"\n3. dnet compose up")

@@ -17,7 +17,7 @@ import (
 
 // Plan is what a command will do. If Err returns an error, none of its actions may run.
 type Plan struct {
-	problems []error
+	problems []problem
 	kind     cnm.Kind
 	// Notes explain choices, Warnings name risks, and Questions need the user's consent.
 	Notes, Warnings, Questions []string
@@ -41,19 +41,19 @@ func (p *Plan) Err() error {
 	if len(p.problems) == 0 {
 		return nil
 	}
-	if p.kind == "" {
-		return cnm.E("", cnm.Forbidden, errors.Join(p.problems...))
-	}
-	return cnm.E("", p.kind, errors.Join(p.problems...))
+
+	return cnm.E("", cmp.Or(p.kind, cnm.Forbidden), errors.Join(lists.Map(p.problems, problem.render)...))
 }
 
-// Refuse records a reason why the plan must not run. Planning goes on, to find further reasons.
-func (p *Plan) Refuse(format string, args ...any) {
-	err := fmt.Errorf(format, args...)
+// Refuse records a reason why the plan must not run. Planning goes on, to find further reasons. Refusals that differ only in
+// their arguments of the type Merged become one.
+func (p *Plan) Refuse(format string, args ...any) { p.addProblem(newProblem(format, args)) }
 
-	isDuplicate := slices.ContainsFunc(p.problems, func(other error) bool { return other.Error() == err.Error() })
-	if !isDuplicate {
-		p.problems = append(p.problems, err)
+func (p *Plan) addProblem(added problem) {
+	if i := slices.IndexFunc(p.problems, func(other problem) bool { return other.cause == added.cause }); i >= 0 {
+		p.problems[i] = p.problems[i].mergeWith(added)
+	} else {
+		p.problems = append(p.problems, added)
 	}
 }
 
@@ -92,7 +92,7 @@ func (p *Plan) Take() Plan {
 // Include appends the actions and messages of a part of the plan.
 func (p *Plan) Include(part Plan) {
 	for _, problem := range part.problems {
-		p.Refuse("%w", problem)
+		p.addProblem(problem)
 	}
 	p.kind = cmp.Or(part.kind, p.kind)
 

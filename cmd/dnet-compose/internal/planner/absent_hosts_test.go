@@ -117,7 +117,7 @@ func TestUpWithAbsentHosts(t *testing.T) {
 		{"perhaps under another name", outage{outageWithData, moved, "c runs pg; c excused"}, mayHaveData},
 		{"only another service did", outage{outageWithData, moved, "c runs web; c excused"}, ""},
 		{"the service has a container", outage{outageWithData, moved, "b runs db; c excused"}, ""},
-		{"a replica stays there", outage{outageWithData, "a web;b db;c db;service db: own-data", "c excused"}, ""},
+		{"a replica stays there", outage{outageWithData, "a web;b db;c db;service db: own-data=/data", "c excused"}, ""},
 		{"the service does not start", outage{outageWithData, "a web;c;d db", "c excused; d excused"}, ""},
 
 		{"a new container without quorum", outage{"", "a web", "a isolated"}, "no quorum"},
@@ -190,7 +190,7 @@ func TestContainersThatUpLeavesBehind(t *testing.T) {
 
 		{"a service returns to one host", outage{"", "a web;b", "a bars web; b bars web"}, "web@b", ""},
 		{"another has its data elsewhere", outage{outageWithData, "a web;b db", "a bars db"}, "db@a", "db@a"},
-		{"a former replica with data", outage{outageWithData, "a web;b db;c db;service db: own-data", "a bars db; c ran db; c excused"}, "db@a", "db@c?"},
+		{"a former replica with data", outage{outageWithData, "a web;b db;c db;service db: own-data=/data", "a bars db; c ran db; c excused"}, "db@a", "db@c?"},
 		{"an old copy of data that is no longer mounted", outage{"", "a web;b", "b bars web; b keeps web"}, "web@b", "web@b"},
 		{"an old container that stays", outage{twoServices, "a api;b;c web", "b bars web; c ran web; c excused"}, "web@b", "web@b"},
 	} {

@@ -31,7 +31,7 @@ func TestSeparateVolumes(t *testing.T) {
 		"job on one host":   {"ro", "a web job;b web", fresh, unfilled},
 		"still on one host": {"ro", "a web job;b web", deployed, ""},
 		"reader without ro": {"rw", "a web job;b web", fresh, unfilled},
-		"first copies":      {"ro", "a web job;b web job", fresh, "each of a, b has a separate copy"},
+		"first copies":      {"ro", "a web job;b web job", fresh, "each of a, b would have a separate copy"},
 		"the same copies":   {"ro", "a web job;b web job", deployed, ""},
 		"copies after down": {"ro", "a web job;b web job", afterDown, ""},
 	} {

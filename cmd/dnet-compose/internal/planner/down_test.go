@@ -40,7 +40,6 @@ volumes: {data: , lent: {external: true}}`), "a web;b web db")
 		"a stop container app-gone-1", "a remove container app-web-1", "a remove container app-gone-1",
 		"remove service web.app_default", "remove policy own.app_default", "remove network app_default",
 		"delete the record of versions for rollback",
-		"b delete the unchanged copies of mounted files and secrets, and their old versions",
 	}, "; "))
 
 	named := plan.Request{Named: []string{"web"}, Services: []string{"web"}}

@@ -78,19 +78,24 @@ func TestChoiceOfInterfaces(t *testing.T) {
 		}},
 		"gateway's address": {service: "networks: {default: {ipv4_address: 172.20.0.1}}", networks: fixed, want: second + `service "web" has the address`},
 
-		"existing":               {change: hasTwo},
-		"existing, other line":   {change: hasTwo, line: "one_interface", one: true, want: "refuse network app_default exists with two interfaces"},
-		"edit needs two":         {change: hasOne, service: routed, one: true, want: `refuse network "default" has one interface, but a proxy`},
-		"edit needs two, line":   {change: hasOne, service: routed, line: "one_interface", one: true},
-		"VPN behind proxy":       {service: admin + ", " + routed, want: "refuse " + managed},
-		"VPN behind proxy, line": {service: admin + ", " + routed, line: "two_interfaces"},
-		"new VPN on existing":    {service: "privileged: true", change: hasTwo, want: "refuse " + managed},
+		"existing":                 {change: hasTwo},
+		"existing, other line":     {change: hasTwo, line: "one_interface", one: true, want: "refuse network app_default exists with two interfaces"},
+		"a log viewer on existing": {change: hasOne, service: socket, one: true},
+		"edit needs two":           {change: hasOne, service: routed, one: true, want: `refuse network "default" has one interface, but a proxy`},
+		"edit needs two, line":     {change: hasOne, service: routed, line: "one_interface", one: true},
+		"VPN behind proxy":         {service: admin + ", " + routed, want: "refuse " + managed},
+		"VPN behind proxy, line":   {service: admin + ", " + routed, line: "two_interfaces"},
+		"new VPN on existing":      {service: "privileged: true", change: hasTwo, want: "refuse " + managed},
 		"running VPN": {service: admin, want: "refuse <nil>, warn [" + managed, change: func(s *surveytest.Site) {
 			hasTwo(s)
 			surveytest.StartContainer(s.A, "web").Labels[project.LabelService] = "web"
 		}},
-		"proxy on external, one": {
+		"a log viewer on external, one": {
 			service: onShared + ", " + socket, networks: shared, change: addOverlay("shared", "10.64.0.0/20", true),
+			want: second + `service "web" mounts docker.sock`,
+		},
+		"behind a proxy on external, one": {
+			service: onShared + ", " + routed, networks: shared, change: addOverlay("shared", "10.64.0.0/20", true),
 			want: `refuse service "web": the external network shared has one interface`,
 		},
 		"second host has the subnet": {one: true, want: "to move the network from 172.18.0.0/16 to a free subnet", change: func(s *surveytest.Site) {

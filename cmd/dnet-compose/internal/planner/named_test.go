@@ -32,6 +32,6 @@ func TestRefusedNamedReplicas(t *testing.T) {
 func TestNamedReplicasHaveTheirOwnData(t *testing.T) {
 	model := projecttest.Load(t, `{services: {web: {image: x, volumes: ["data:/data"]}}, volumes: {data: {}}}`)
 
-	wantVerdict(t, "plain replicas", surveytest.Place(t, model, twoReplicas), surveytest.NewSite(), "each of a, b has a separate copy")
+	wantVerdict(t, "plain replicas", surveytest.Place(t, model, twoReplicas), surveytest.NewSite(), "each of a, b would have a separate copy")
 	wantVerdict(t, "named replicas", surveytest.Place(t, model, twoReplicas+";service web: named;service web: named"), surveytest.NewSite(), "")
 }

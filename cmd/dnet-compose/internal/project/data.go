@@ -11,10 +11,6 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 )
 
-// OptOwnData is a service's option in compose.hosts. It says that each host may have a separate copy of the volumes and
-// directories that the service mounts.
-const OptOwnData = "own-data"
-
 // HoldsData reports whether a container can leave data in a mount.
 func HoldsData(v types.ServiceVolumeConfig) bool {
 	isDataPath := v.Type == types.VolumeTypeBind && !IsSystemPath(v.Source) && !IsDockerSocket(v)

@@ -138,6 +138,8 @@ func (f *hostsFile) formatForRecord() string {
 			lines[i] = ""
 		} else if directoryLine.MatchString(line) {
 			lines[i] = "project: directory " + f.HostDirectory
+		} else if optionLine.MatchString(line) { // dnet compose 0.11.0 reads the record too, and knows own-data only without a path
+			lines[i] = ownDataPath.ReplaceAllString(lines[i], OptOwnData)
 		}
 	}
 

@@ -69,7 +69,8 @@ func ManagesNetwork(s types.ServiceConfig) bool {
 
 // FindPortReader returns why a proxy may read the project's ports from Docker, or "". mayHaveProxy reports that for one
 // of the project's external networks.
-func (p *Project) FindPortReader(mayHaveProxy func(key string) bool) string {
+// countsSockets takes each service that mounts Docker's socket for a proxy.
+func (p *Project) FindPortReader(mayHaveProxy func(key string) bool, countsSockets bool) string {
 	for _, name := range p.All() {
 		s := p.Services[name]
 		external := lists.Filter(lists.SortedKeys(s.Networks), func(key string) bool {
@@ -77,7 +78,7 @@ func (p *Project) FindPortReader(mayHaveProxy func(key string) bool) string {
 		})
 
 		switch {
-		case p.ReadsDockerPorts(s):
+		case countsSockets && p.ReadsDockerPorts(s):
 			return fmt.Sprintf("service %q mounts docker.sock, and may read ports from Docker", name)
 		case p.LeavesPortToProxy(s):
 			return fmt.Sprintf("a proxy reads the port of service %q from Docker", name)

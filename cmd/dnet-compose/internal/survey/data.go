@@ -11,6 +11,7 @@ import (
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 )
@@ -142,4 +143,21 @@ func (h *Facts) ListDataOf(p *project.Project, service string) (paths []string, 
 	}
 
 	return paths, nil
+}
+
+// RunsProject reports whether a project has a container on a surveyed host.
+func (s Survey) RunsProject(name string) bool {
+	return slices.ContainsFunc(s.Hosts, func(h *Facts) bool { return len(h.Services(name)) > 0 })
+}
+
+// TakesOver reports whether a command passes the data and networks of another project to p. The other project must have no
+// containers. Either --take-over names it (named is that flag's value), or the user has given its directory to p.
+func (s Survey) TakesOver(p *project.Project, other *versions.Record, named string) bool {
+	hasDirectory := slices.ContainsFunc(s.ListedHosts(), func(h *Facts) bool {
+		return other.HasUsedHost(h.ID) && slices.ContainsFunc(h.Ownership.Claims, func(claim mounted.Claim) bool {
+			return claim.Directory == other.Outline.Directory && slices.Equal(claim.Projects, []string{p.Name})
+		})
+	})
+
+	return (hasDirectory || named == other.Outline.Project) && !s.RunsProject(other.Outline.Project)
 }

@@ -82,3 +82,28 @@ func (s *surveyor) readUnlistedParts(ctx context.Context, hosts []*fleet.Host) {
 	})
 	s.unlistedParts = slices.Concat(parts...)
 }
+
+// adoptFormerData adds the data of each project that this one takes over to this one's record, which is stored only if the
+// command goes ahead. The usual checks then refuse to start a service without that data.
+func (s *surveyor) adoptFormerData(ctx context.Context) error {
+	record := s.found.Record
+	if record == nil || !s.want.Cluster || len(s.want.Files) == 0 {
+		return nil
+	}
+
+	former := lists.Filter(s.found.Others, func(other *versions.Record) bool {
+		isAdopted := record.Outline != nil && record.Succeeds(other)
+		return s.found.TakesOver(s.project, other, s.want.TakeOver) && !isAdopted
+	})
+	if len(former) == 0 {
+		return nil
+	}
+
+	for _, other := range former {
+		for _, entry := range other.Data {
+			record.Data.AddIfNewer(entry)
+		}
+	}
+
+	return s.readStorage(ctx) // the hosts have not been asked about these paths
+}

@@ -83,7 +83,12 @@ type Selection struct {
 	EnvFiles []string `json:"env_files,omitempty"`
 	// AreFound is true if no flag or exported variable has named the Files.
 	AreFound bool `json:"found,omitempty"`
+	// OverrideSum is the result of Record.SumOverride for the second of the Files, or empty.
+	OverrideSum string `json:"override_sum,omitempty"`
 }
+
+// SumOverride returns a keyed checksum of an override file, which may contain passwords.
+func (r *Record) SumOverride(contents []byte) string { return r.sum(encode(contents)) }
 
 // AreSameFiles reports whether two lists of a Selection name the same files. Of a file outside the checkout, only the
 // name counts, because its directory differs between machines.
