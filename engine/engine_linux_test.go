@@ -12,18 +12,18 @@ import (
 	"github.com/docker/libnetwork/test/fixture"
 )
 
-func newConfig(t *testing.T) engine.Config {
+func newConfig(t testing.TB) engine.Config {
 	kerneltest.RequireRoot(t)
 	return engine.Config{DataDir: t.TempDir(), ExecRoot: t.TempDir(), HostNamespace: kerneltest.NewNamespace(t)}
 }
 
-func open(t *testing.T, config engine.Config) *engine.Engine {
+func open(t testing.TB, config engine.Config) *engine.Engine {
 	e := fixture.Must[*engine.Engine](t)(engine.Open(t.Context(), config))
 	t.Cleanup(e.Close)
 	return e
 }
 
-func addContainer(t *testing.T, e *engine.Engine, id string, options ...engine.ContainerOption) *engine.Container {
+func addContainer(t testing.TB, e *engine.Engine, id string, options ...engine.ContainerOption) *engine.Container {
 	c := fixture.Must[*engine.Container](t)(e.AddContainer(t.Context(), id, options...))
 	t.Cleanup(func() { _ = c.Delete(context.Background()) }) // the test may have deleted it
 	return c

@@ -208,6 +208,14 @@ func (fakeContainer) Run(context.Context, string, []string) error {
 	return cnm.E("run", cnm.Unsupported, errors.New("a fake host has no programs"))
 }
 
+func (fakeContainer) BindTCP(context.Context, string, netip.AddrPort) (net.Listener, error) {
+	return nil, cnm.E("listen", cnm.Unsupported, fmt.Errorf("a fake host has no traffic"))
+}
+
+func (fakeContainer) BindUDP(context.Context, string, netip.AddrPort) (net.PacketConn, error) {
+	return nil, cnm.E("listen", cnm.Unsupported, fmt.Errorf("a fake host has no traffic"))
+}
+
 func (fakeContainer) Dial(context.Context, string, string, string) (net.Conn, error) {
 	return nil, cnm.E("dial", cnm.Unsupported, fmt.Errorf("a fake host has no traffic"))
 }

@@ -78,6 +78,14 @@ func (container) ListenAhead(context.Context, string, netip.Addr) (net.PacketCon
 	return nil, nil, noNamespaces()
 }
 
+func (container) BindTCP(context.Context, string, netip.AddrPort) (net.Listener, error) {
+	return nil, noNamespaces()
+}
+
+func (container) BindUDP(context.Context, string, netip.AddrPort) (net.PacketConn, error) {
+	return nil, noNamespaces()
+}
+
 func (container) Dial(context.Context, string, string, string) (net.Conn, error) {
 	return nil, noNamespaces()
 }

@@ -84,6 +84,10 @@ type Container interface {
 	// Dial connects to an IP address and port from the namespace; network is "tcp" or
 	// "udp".
 	Dial(ctx context.Context, namespace, network, address string) (net.Conn, error)
+	// BindTCP opens a TCP listener in the namespace. A zero IP address means all addresses of both IP versions.
+	BindTCP(ctx context.Context, namespace string, at netip.AddrPort) (net.Listener, error)
+	// BindUDP is like BindTCP, for a UDP socket.
+	BindUDP(ctx context.Context, namespace string, at netip.AddrPort) (net.PacketConn, error)
 	// Detains reports whether the namespace stops UDP packets to a destination from leaving through our links, as a VPN
 	// inside the container would. The packets count as stopped if the namespace's firewall drops them, a route rejects
 	// them, or they are routed over a link that is not ours. They do not count as stopped if there is no route. To find
