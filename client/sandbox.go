@@ -2,8 +2,10 @@ package client
 
 import (
 	"context"
+	"errors"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // SandboxFilter selects the sandboxes to list. Empty fields are ignored.
@@ -27,9 +29,32 @@ func (c *Client) Sandbox(ctx context.Context, sandbox string) (httpapi.Sandbox, 
 
 // CreateSandbox creates a sandbox for a container and returns its ID. If sandbox.Lifetime is httpapi.LifetimeProcess,
 // the daemon deletes the sandbox when its owner process exits. The owner is sandbox.OwnerPID or, by default, the
-// calling process.
+// calling process. If the daemon is too old for sandbox.Allow, the error is Unsupported, and no sandbox remains.
 func (c *Client) CreateSandbox(ctx context.Context, sandbox httpapi.SandboxCreate) (id string, err error) {
-	return ask[string](ctx, c, post(sandbox, "sandboxes"))
+	id, err = ask[string](ctx, c, post(sandbox, "sandboxes"))
+	if err == nil {
+		err = c.confirmAllowList(ctx, id, &sandbox)
+	}
+	if err != nil {
+		return "", err
+	}
+	return id, nil
+}
+
+// confirmAllowList deletes a new sandbox and returns an error if the daemon has ignored its allow-list, as one of 0.11.0 does.
+func (c *Client) confirmAllowList(ctx context.Context, id string, asked *httpapi.SandboxCreate) error {
+	if asked == nil || asked.Allow == nil {
+		return nil
+	}
+
+	created, err := c.Sandbox(ctx, id)
+	if err == nil && created.Allow == nil {
+		err = cnm.E("create sandbox", cnm.Unsupported, errors.New("the daemon does not support allow-lists; upgrade it to 0.12.0"))
+	}
+	if err != nil {
+		return errors.Join(err, c.DeleteSandbox(context.WithoutCancel(ctx), id, true))
+	}
+	return nil
 }
 
 // DeleteSandbox deletes a sandbox and its endpoints. It fails if a process still uses the sandbox. That check is

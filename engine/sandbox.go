@@ -17,6 +17,7 @@ type Sandbox struct {
 	DNS                       []string      // upstream DNS servers; empty means the host's
 	DNSSearch, DNSOptions     []string      // the search domains and options of resolv.conf; empty means the host's
 	PortBindings              []PortBinding // as requested; Endpoint.Published reports the result
+	Egress                    *AllowList    // nil if the container has none; see WithEgress
 }
 
 // Namespace is the network namespace of a sandbox. The zero value asks the engine to create one.
@@ -94,7 +95,7 @@ func exportSandbox(r *cnm.Sandbox) *Sandbox {
 		Hostname: r.Hostname, HostsPath: r.HostsPath, ResolvConfPath: r.ResolvConfPath,
 		ExtraHosts: convertAll(r.ExtraHosts, func(h cnm.HostEntry) HostEntry { return HostEntry(h) }),
 		DNS:        slices.Clone(r.DNS), DNSSearch: slices.Clone(r.DNSSearch), DNSOptions: slices.Clone(r.DNSOptions),
-		PortBindings: convertAll(r.PortBindings, exportBinding),
+		PortBindings: convertAll(r.PortBindings, exportBinding), Egress: exportAllowList(r.AllowList),
 	}
 }
 
@@ -104,7 +105,7 @@ func importSandbox(sb *Sandbox, r *cnm.Sandbox) {
 	r.Hostname, r.HostsPath, r.ResolvConfPath = sb.Hostname, sb.HostsPath, sb.ResolvConfPath
 	r.ExtraHosts = convertAll(sb.ExtraHosts, func(h HostEntry) cnm.HostEntry { return cnm.HostEntry(h) })
 	r.DNS, r.DNSSearch, r.DNSOptions = slices.Clone(sb.DNS), slices.Clone(sb.DNSSearch), slices.Clone(sb.DNSOptions)
-	r.PortBindings = convertAll(sb.PortBindings, importBinding)
+	r.PortBindings, r.AllowList = convertAll(sb.PortBindings, importBinding), importAllowList(sb.Egress)
 }
 
 func exportDraft(r *impl.ContainerDraft) *ContainerDraft {

@@ -50,6 +50,8 @@ type Sandbox struct {
 	Lifetime string `json:"lifetime,omitempty"`
 	// OwnerPID is the process whose exit deletes the sandbox.
 	OwnerPID int `json:"owner_pid,omitempty"`
+	// Allow is the container's allow-list. It is absent if the container has none, and empty if it allows nothing.
+	Allow []string `json:"allow,omitzero"`
 	// Endpoints lists the sandbox's endpoints, starting with the one that provides the default route.
 	Endpoints []Endpoint `json:"endpoints,omitempty"`
 	// RuntimePorts are the ports that Docker itself publishes for the container.
@@ -109,6 +111,10 @@ type SandboxCreate struct {
 	// OwnerPID, with Lifetime "process", ties the sandbox to another process, such as a container's init. Zero means
 	// the requesting process.
 	OwnerPID int `json:"owner_pid,omitempty"`
+	// Allow, if present, is the container's allow-list: the only destinations that it may connect to, written as in an egress
+	// policy. An empty list allows nothing, and "all" means the internet. A daemon of 0.11.0 ignores this field, so check that
+	// the new sandbox reports it.
+	Allow []string `json:"allow,omitzero"`
 }
 
 // LifetimeProcess is the value of SandboxCreate.Lifetime that deletes the sandbox when its owning process exits.

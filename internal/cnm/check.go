@@ -114,6 +114,9 @@ func (s *Sandbox) Check() (err error) {
 	if s.PortBindings, err = checkPorts(s.PortBindings); err != nil {
 		return err
 	}
+	if err := s.checkAllowList(); err != nil {
+		return err
+	}
 	return checkServers(s.DNS)
 }
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// EgressSchemaVersion is the schema version of stored networks that have egress policies. Release 0.10.0 refuses this
-// version in any other record.
+// EgressSchemaVersion is the schema version of stored networks that have egress policies, and of sandboxes that have
+// allow-lists.
 const EgressSchemaVersion = 4
 
 // HasEgress reports whether the network has an egress policy. The network may be nil.
@@ -31,8 +31,13 @@ type EgressPolicy struct {
 	Network *Network
 }
 
-// Title returns the policy's qualified name, POLICY.NETWORK.
-func (p EgressPolicy) Title() string { return p.Name + "." + p.Network.Name }
+// Title returns the policy's qualified name, POLICY.NETWORK, or [AllowListName].
+func (p EgressPolicy) Title() string {
+	if p.IsAllowList() {
+		return AllowListName
+	}
+	return p.Name + "." + p.Network.Name
+}
 
 // Confinement describes the egress policies that apply to one container. The zero value allows everything.
 type Confinement struct {
@@ -47,10 +52,25 @@ type Confinement struct {
 	// Closed is true if the container has lost egress policies; see [Closure]. It too can reach only the destinations that the
 	// Policies field allows.
 	Closed bool
+	// List is the container's allow-list, or nil. A connection must pass it, and also what the fields above describe.
+	List *Policy
+	// Networks are the container's networks. They are set only with List.
+	Networks []*Network
 }
 
-// Selected reports whether egress policies apply to the container, or might apply once its labels are known.
-func (c Confinement) Selected() bool { return c.Pending || c.Closed || len(c.Policies) > 0 }
+// Selected reports whether an allow-list or egress policies apply to the container, or might apply once its labels are known.
+func (c Confinement) Selected() bool { return c.List != nil || c.SelectedByLabel() }
+
+// SelectedByLabel is like Selected, but ignores the allow-list.
+func (c Confinement) SelectedByLabel() bool { return c.Pending || c.Closed || len(c.Policies) > 0 }
+
+// ListPolicies returns the allow-list as a policy of each of the container's networks.
+func (c Confinement) ListPolicies() (out []EgressPolicy) {
+	for _, n := range c.Networks {
+		out = append(out, EgressPolicy{c.List, n})
+	}
+	return out
+}
 
 // EgressOf returns the egress policies that apply to a container, from all its networks. The sandboxes that serve the
 // host itself and WireGuard peers (see [Access]) have none.
@@ -93,6 +113,11 @@ func EgressOf(v *View, sb *Sandbox) (out Confinement) {
 	if !out.Selected() {
 		out.Policies = byImage
 	}
+	if out.List = sb.AllowList; out.List != nil {
+		for _, p := range allowListIn(v, out.List, v.Members(sb.ID)) {
+			out.Networks = append(out.Networks, p.Network)
+		}
+	}
 	if !out.Selected() && len(audits) > 0 {
 		out.Policies, out.Audit = audits, true
 	}
@@ -107,6 +132,8 @@ type EgressVerdict struct {
 	Allowed bool
 	// By is the name (POLICY.NETWORK) of the policy that allows the traffic. Name is the DNS name that matched, if any.
 	By, Name string
+	// Unlisted is true if the container's allow-list does not allow the traffic.
+	Unlisted bool
 	// Refused is true if the connection is denied with a TCP reset. Other denied traffic is dropped.
 	Refused bool
 }
@@ -123,6 +150,9 @@ func (p PolicyPorts) Cover(protocol uint8, port uint16) bool {
 // SelectsIn reports whether destination d of the policy can match containers in network n. The policy of a cluster-wide
 // network never matches in a local network, because local networks differ from host to host.
 func (p EgressPolicy) SelectsIn(d *Destination, n *Network) bool {
+	if p.IsAllowList() { // it is a policy of each network of its container, and reaches no other
+		return n.ID == p.Network.ID && (d.Network == "" || d.Network == n.Name)
+	}
 	if d.Network == "" {
 		return n.ID == p.Network.ID
 	}
@@ -130,7 +160,7 @@ func (p EgressPolicy) SelectsIn(d *Destination, n *Network) bool {
 }
 
 // EgressPoliciesInto returns the egress policies that may allow traffic to containers in n: the policies of n, and
-// those of other networks that name n in a destination.
+// those of other networks that name n in a destination. It includes the allow-lists of n's containers that name containers.
 func (v *View) EgressPoliciesInto(n *Network) (out []EgressPolicy) {
 	all := make(map[string]*Network)
 	v.records.mu.RLock()
@@ -154,11 +184,17 @@ func (v *View) EgressPoliciesInto(n *Network) (out []EgressPolicy) {
 			}
 		}
 	}
+
+	for _, list := range v.allowListsNamingContainers() {
+		if list.Network.ID == n.ID {
+			out = append(out, list)
+		}
+	}
 	return out
 }
 
 // EgressTargets returns the IDs of the networks that egress policies name as destinations. It considers only the
-// policies of the networks that this change creates, edits or deletes.
+// policies of the networks that this change creates, edits or deletes, and [Change.ChangedAllowLists].
 func (c *Change) EgressTargets(v *View) (ids []string) {
 	if c.Repair {
 		return nil
@@ -171,6 +207,10 @@ func (c *Change) EgressTargets(v *View) (ids []string) {
 			}
 		}
 	}
+	for _, list := range c.ChangedAllowLists(v) {
+		names = append(names, list.Network.Name)
+	}
+
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		if n := v.NetworkByName(name); n != nil {

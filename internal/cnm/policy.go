@@ -267,6 +267,8 @@ func (n *Network) NumberPoliciesAmong(taken map[uint32]bool) {
 			p.Number = next &^ upper
 			if n.Scope == Global {
 				p.Number |= upper
+			} else if p.Number >= FirstAllowListNumber {
+				p.Number -= FirstAllowListNumber
 			}
 		}
 		taken[p.Number] = true

@@ -20,6 +20,8 @@ type Records struct {
 	in map[string]map[string]*Endpoint
 	// byContainer holds all sandboxes, sorted by container ID.
 	byContainer []*Sandbox
+	// namingContainers holds the sandboxes whose allow-lists name containers, by ID.
+	namingContainers map[string]*Sandbox
 
 	self       *Self
 	cluster    *Cluster
@@ -40,6 +42,7 @@ func NewRecords() *Records {
 		self: &Self{}, elsewhere: make(map[string]*RemoteEndpoints), forwarding: make(map[string]*Forwarding),
 		meshes: make(map[string]*RoutingMesh), serviceIndex: newServiceIndex(),
 		sources: make(map[string]*PolicySources), directories: make(map[string]*directoryCache),
+		namingContainers: make(map[string]*Sandbox),
 	}
 }
 
@@ -56,6 +59,7 @@ func (r *Records) Put(c *Change) {
 	for _, p := range c.Sandboxes {
 		r.byContainer = replace(r.byContainer, r.sandboxes[p.one().ID], p.Is, compareSandboxes)
 		put(r.sandboxes, p, func(s *Sandbox) string { return s.ID })
+		indexAllowList(r.namingContainers, p)
 	}
 	for _, p := range c.Endpoints {
 		was := r.endpoints[p.one().ID]

@@ -65,7 +65,7 @@ func (b *batch) change(c *cnm.Change, back bool) {
 	}
 	write(b, c.Networks, back, func(n *cnm.Network) string { return keyNetwork + n.ID }, func(n cnm.Network) *cnm.Network { n.Schema = n.StoredVersion(); return &n })
 	write(b, c.Endpoints, back, func(e *cnm.Endpoint) string { return keyEndpoint + e.ID }, func(e cnm.Endpoint) *cnm.Endpoint { e.Schema = cnm.SchemaVersion; return &e })
-	write(b, c.Sandboxes, back, func(s *cnm.Sandbox) string { return keySandbox + s.ID }, func(s cnm.Sandbox) *cnm.Sandbox { s.Schema = cnm.SchemaVersion; return &s })
+	write(b, c.Sandboxes, back, func(s *cnm.Sandbox) string { return keySandbox + s.ID }, func(s cnm.Sandbox) *cnm.Sandbox { s.Schema = s.StoredVersion(); return &s })
 	write(b, c.Messages, back, func(m *cnm.Message) string { return keyMessage + m.Key() }, func(m cnm.Message) *cnm.Message { m.Schema = cnm.SchemaVersion; return &m })
 }
 
@@ -199,7 +199,7 @@ func readAll[R any](tx cnm.Tx, l *loaded, prefix string, check func(r *R, key st
 			continue
 		}
 		schema, fits := check(r, entry.Key)
-		if n, is := any(r).(*cnm.Network); schema > cnm.SchemaVersion && (!is || schema > n.StoredVersion()) {
+		if versioned, is := any(r).(interface{ StoredVersion() int }); schema > cnm.SchemaVersion && (!is || schema > versioned.StoredVersion()) {
 			return nil, tooNew(entry.Key, schema)
 		}
 		if schema < 1 || !fits {

@@ -275,7 +275,7 @@ func (e *Engine) UpdateSandbox(ctx context.Context, sb *Sandbox, draft Sandbox) 
 		is := draft
 		is.Schema, is.ID, is.ContainerID, is.Created = cnm.SchemaVersion, was.ID, was.ContainerID, was.Created
 		is.Namespace, is.Access = was.Namespace, was.Access
-		is.Closed = was.Closed
+		is.Closed, is.AllowList = was.Closed, was.AllowList
 		if err := is.Check(); err != nil {
 			return nil, err
 		}

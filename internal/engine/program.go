@@ -21,5 +21,10 @@ func OpenForProgram(ctx context.Context, config Config) (*Engine, error) {
 	if errors.Is(err, bolt.ErrInUse) {
 		err = cnm.E("", Exists, err)
 	}
-	return e, err
+	if err != nil {
+		return nil, err
+	}
+
+	e.Flows.Enable()
+	return e, nil
 }

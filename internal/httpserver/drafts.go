@@ -162,6 +162,11 @@ func sandboxDraft(in *httpapi.SandboxCreate) (draft engine.Sandbox, err error) {
 			return draft, invalid("label %q: the prefix \"dnet.\" is reserved for the daemon", key)
 		}
 	}
+	if in.Allow != nil {
+		if draft.AllowList, err = cnm.ParseAllowList(in.Allow); err != nil {
+			return draft, err
+		}
+	}
 	for _, host := range in.ExtraHosts {
 		draft.ExtraHosts = append(draft.ExtraHosts, engine.HostEntry{Name: host.Name, IP: host.Address})
 	}

@@ -206,6 +206,9 @@ func (s *Server) sandboxView(sb *engine.Sandbox) httpapi.Sandbox {
 	}
 	egress := cnm.EgressOf(s.engine.View(), sb)
 	out.Restricted = len(cnm.ContainerRules(s.engine.View(), sb)) > 0 || (egress.Selected() && !egress.Audit)
+	if sb.AllowList != nil {
+		out.Allow = sb.AllowList.Egress.Texts()
+	}
 	out.RuntimePorts = mappings(sb.Runtime.Published)
 	if sb.Runtime.Namespace != "" {
 		out.Key = sb.Runtime.Namespace

@@ -87,7 +87,7 @@ func (f *firewall) portsOf(ctx context.Context, bridge string) (names []string, 
 
 func validateEgress(i netstate.Intent) error {
 	switch {
-	case i.Kind == netstate.Egress, i.Kind == netstate.Await:
+	case i.Kind == netstate.Narrow, i.Kind == netstate.Internet, i.Kind == netstate.Egress, i.Kind == netstate.Await:
 		return validateName(i.Link)
 	case i.Kind == netstate.Resolve && i.Source.Is4() != i.Target.Is4():
 		return errors.New("the DNS server is of another family than its client")

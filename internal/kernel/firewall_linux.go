@@ -9,9 +9,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/iptables"
+	"github.com/docker/libnetwork/internal/kernel/nflog"
 	"github.com/docker/libnetwork/internal/kernel/nft"
 	"github.com/docker/libnetwork/internal/kernel/process"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -46,6 +48,8 @@ type firewall struct {
 	backend string     // empty until a backend is chosen
 	filter  filter
 	zone    *zone // nil if there is no firewalld to configure
+	// logReader reads the packet log. It is nil while nothing does.
+	logReader atomic.Pointer[nflog.Reader]
 }
 
 func checkFirewall(o FirewallOptions) error {

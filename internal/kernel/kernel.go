@@ -84,6 +84,9 @@ type Firewall interface {
 	// included if its local address is in the given list and isNeighbour returns true for its remote address. Track
 	// does nothing without br_netfilter.
 	Track(ctx context.Context, namespace string, addresses []netip.Addr, isNeighbour func(netip.Addr) bool) error
+	// EndOutbound ends those connections that a container has opened from its addresses, and whose destination the filter
+	// selects. It resets TCP sockets, and deletes the host's conntrack entries.
+	EndOutbound(ctx context.Context, namespace string, addresses []netip.Addr, isDenied netstate.DestinationFilter) error
 	// ConnectionLimit returns the limit on each container's connections (see [netstate.Count]), and how many packets
 	// were dropped for exceeding it. It returns Unsupported if the kernel cannot enforce the limit.
 	ConnectionLimit(ctx context.Context) (netstate.ConnectionLimit, error)

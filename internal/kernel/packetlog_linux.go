@@ -45,7 +45,8 @@ func (l packetLog) Read(ctx context.Context, deliver func([]netstate.LoggedPacke
 	}
 	reading, cancel := context.WithCancel(l.h.ctx)
 	closed, done := make(chan struct{}), make(chan struct{})
-	context.AfterFunc(reading, func() { _ = reader.Close(); close(closed) })
+	l.logReader.Store(reader)
+	context.AfterFunc(reading, func() { l.logReader.CompareAndSwap(reader, nil); _ = reader.Close(); close(closed) })
 	l.h.watchers.Go(func() {
 		defer func() { cancel(); <-closed; close(done) }()
 		for {
@@ -61,6 +62,14 @@ func (l packetLog) Read(ctx context.Context, deliver func([]netstate.LoggedPacke
 		}
 	})
 	return func() { cancel(); <-done }, nil
+}
+
+// Flush implements sys.PacketLog.
+func (l packetLog) Flush(ctx context.Context) error {
+	if reader := l.logReader.Load(); reader != nil {
+		return reader.Flush(ctx)
+	}
+	return nil
 }
 
 // Counters implements sys.PacketLog. It reads the policies' packet counters from nftables.

@@ -33,8 +33,11 @@ func (f *firewall) Track(ctx context.Context, namespace string, addresses []neti
 		return err
 	}
 	var open []conntrack.Connection
+	var isAccepted map[conntrack.Connection]bool
 	err = container.Do(func() (err error) {
-		open, err = outgoingConnections(ctx, addresses)
+		if open, err = outgoingConnections(ctx, addresses); err == nil {
+			isAccepted, err = findAccepted(addresses)
+		}
 		return err
 	})
 	err = errors.Join(err, container.Close())
@@ -44,6 +47,14 @@ func (f *firewall) Track(ctx context.Context, namespace string, addresses []neti
 	if err != nil || len(open) == 0 {
 		return err
 	}
+
+	// An entry's direction says who has opened the connection, which EndOutbound relies on.
+	for i, c := range open {
+		if isAccepted[c] {
+			open[i].From, open[i].To = c.To, c.From
+		}
+	}
+
 	return f.inside(func() error {
 		tracker, err := conntrack.Dial()
 		if err != nil {

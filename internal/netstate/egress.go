@@ -35,6 +35,14 @@ const (
 	Await IntentKind = "await"
 	// Settled says that the labels of the container at Intent.Target are known; see [Await].
 	Settled IntentKind = "settled"
+	// Narrow makes the policy Intent.PolicyNumber a condition for the other policies of the bridge port Intent.Link: they
+	// allow only those addresses and ports that it allows too.
+	Narrow IntentKind = "narrow"
+	// Internet lets the container on the bridge port Intent.Link reach the subnets of the policy Intent.PolicyNumber, but
+	// only at addresses for which [IsInternet] is true, and never at the host's. The port needs a Narrow rule too.
+	Internet IntentKind = "internet"
+	// Exclude takes Intent.Prefix out of what an Internet rule with the same Intent.PolicyNumber allows.
+	Exclude IntentKind = "exclude"
 )
 
 // PendingPolicy is the number of a built-in deny-all egress policy, for containers whose labels are not known yet.
@@ -44,7 +52,7 @@ const PendingPolicy = 0xfffd << 16
 // nftables, whichever firewall backend is in use.
 func (i Intent) IsEgress() bool {
 	switch i.Kind {
-	case Egress, Enforce, Audit, Reach, Resolve, Await, Settled:
+	case Egress, Enforce, Audit, Reach, Resolve, Await, Settled, Narrow, Internet, Exclude:
 		return true
 	}
 	return false
@@ -57,6 +65,10 @@ func (i Intent) egress() string {
 		return fmt.Sprintf("egress %s place %d by %08x", i.Link, i.Place, i.PolicyNumber)
 	case i.Kind == Resolve:
 		return fmt.Sprintf("resolve %s %s at %s", i.Link, i.Source, i.Target)
+	case i.Kind == Narrow || i.Kind == Internet:
+		return fmt.Sprintf("%s %s by %08x", i.Kind, i.Link, i.PolicyNumber)
+	case i.Kind == Exclude:
+		return fmt.Sprintf("exclude %s by %08x", i.Prefix, i.PolicyNumber)
 	case i.Kind == Await:
 		return fmt.Sprintf("await %s in %08x", i.Link, i.PolicyNumber)
 	case i.Kind == Settled:
@@ -76,6 +88,14 @@ func (p *intentParser) egress(i *Intent) {
 		i.Link, i.Source = p.next(), p.address()
 		p.word("at")
 		i.Target = p.address()
+	case Narrow, Internet:
+		i.Link = p.next()
+		p.word("by")
+		i.PolicyNumber = p.policyNumber()
+	case Exclude:
+		i.Prefix = p.prefix()
+		p.word("by")
+		i.PolicyNumber = p.policyNumber()
 	case Await:
 		i.Link = p.next()
 		p.word("in")
@@ -132,3 +152,9 @@ type Hold struct {
 	// applied are exempt too.
 	Known []string
 }
+
+// DestinationFilter selects connections by their protocol and destination.
+type DestinationFilter func(Protocol, netip.AddrPort) bool
+
+// HasPorts reports whether connections of a protocol have ports.
+func HasPorts(p Protocol) bool { return p == TCP || p == UDP || p == SCTP }

@@ -89,7 +89,7 @@ func (p *intentParser) intent(kind IntentKind) Intent {
 		i.Target = p.address()
 	case Restrict, Share, Permit, PermitPorts:
 		p.restriction(&i)
-	case Egress, Enforce, Audit, Reach, Resolve, Await, Settled:
+	case Egress, Enforce, Audit, Reach, Resolve, Await, Settled, Narrow, Internet, Exclude:
 		p.egress(&i)
 	default:
 		p.fail("there is no kind %q", kind)

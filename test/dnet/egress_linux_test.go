@@ -40,3 +40,27 @@ func TestEgressCommands(t *testing.T) {
 	m.dnet("apply", "-f", m.declares(strings.Replace(saved, "[2001:db8::/32]:53/udp", "app=db", 1)))
 	m.reaches("builder", db, true)
 }
+
+func TestRunWithAllowList(t *testing.T) {
+	beside(t, 1)
+	m := newMachine(t, kerneltest.NewNamespace(t))
+	m.start()
+	m.dnet("network", "create", "ci")
+	m.labeled("ci", "db", "db")
+	m.labeled("ci", "vault", "vault")
+
+	m.refuse("write name=db", "run", "--network", "ci", "--allow", "db:80", "--", "true")
+	m.refuse("cannot be filtered", "run", "--network", "host", "--allow", "none", "--", "true")
+	m.dnet("run", "-d", "--name", "job", "--network", "ci", "--allow", "name=db", "--", "sleep", "600")
+	defer m.dnet("stop", "job")
+
+	vault := m.address("ci", "vault")
+	m.reaches("job", m.address("ci", "db"), true)
+	m.reaches("job", vault, false)
+
+	m.says("arrives", "why", "--format", "{{.Outcome}}", "job", "db:80")
+	m.says(`"name=vault:80/tcp"`, "why", "job", "vault:80")
+	m.says("its allow-list does not allow "+vault, "why", "job", vault+":80")
+	m.says(`"example.org:443/tcp"`, "why", "job", "example.org:443")
+	m.says("dropped (allow-list)", "flows")
+}

@@ -129,53 +129,6 @@ func BenchmarkGoalAnswer(b *testing.B) {
 	}
 }
 
-// job returns a function that runs a job with its own policy, from the policy's creation to its deletion.
-func (s *site) job(name string) func() error {
-	return func() error {
-		s.create(name, "job="+name, name+".example.org:443")
-		c, err := s.engine.AddContainer(s.Context(), name, engine.WithNetwork(s.network, engine.WithEndpointLabel("job", name)))
-		if err != nil {
-			return err
-		}
-		return errors.Join(c.Command(s.Context(), "true").Run(), c.Delete(s.Context()), s.engine.DeletePolicy(s.Context(), s.network, name))
-	}
-}
-
-// BenchmarkGoalJobPolicy compares the CPU time of a job with its own policy alone, and beside 400 such jobs.
-func BenchmarkGoalJobPolicy(b *testing.B) {
-	const others, rounds, jobsPerRound = 400, 9, 10
-	alone, crowded := newSite(b, ""), newSite(b, "")
-	for _, s := range []*site{alone, crowded} {
-		s.network = fixture.Must[*engine.Network](b)(s.engine.EnsureNetwork(b.Context(), "jobs", engine.WithSubnet("10.88.0.0/22")))
-	}
-	for i := range others {
-		name := fmt.Sprint("other", i)
-		crowded.create(name, "job="+name, name+".example.org:443")
-		fixture.Must[*engine.Container](b)(crowded.engine.AddContainer(b.Context(), name, engine.WithNetwork(crowded.network, engine.WithEndpointLabel("job", name))))
-	}
-
-	for b.Loop() {
-		var costs [2][]time.Duration
-		for range rounds {
-			for i, s := range []*site{alone, crowded} {
-				before := cpuTime(b)
-				for range jobsPerRound {
-					fixture.OK(b, s.job("next")())
-				}
-				kerneltest.WaitIdle(b, s.engine)
-				costs[i] = append(costs[i], (cpuTime(b)-before)/jobsPerRound)
-			}
-		}
-
-		small, large := stats.Median(costs[0]), stats.Median(costs[1])
-		b.ReportMetric(small.Seconds()*1e3, "alone-ms")
-		b.ReportMetric(large.Seconds()*1e3, "crowded-ms")
-		if large > 3*small {
-			b.Errorf("a job costs %s alone, and %s beside %d others; the goal is at most three times as much", small, large, others)
-		}
-	}
-}
-
 // cpuTime returns the CPU time that this process has used.
 func cpuTime(b *testing.B) time.Duration {
 	var usage syscall.Rusage

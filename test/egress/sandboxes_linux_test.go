@@ -68,21 +68,21 @@ func buildRunner(t *testing.T) string {
 func TestRunnerOfTheManual(t *testing.T) {
 	lan := newLan(t)
 	useNeighborForDNS(t)
-	kerneltest.Serve(t, lan.Remote, "remote", 80)
+	kerneltest.Serve(t, lan.Remote, "remote", 90)
 	serveDNS(t, lan.Neighbor, new(site).zone)
-	program, state := buildRunner(t), t.TempDir()
+	program := buildRunner(t)
 
 	start := func(arguments ...string) (*exec.Cmd, *kerneltest.Log) {
 		var log kerneltest.Log
-		runner := exec.CommandContext(t.Context(), program, append([]string{"-state", state, "-id", "org/repo#12"}, arguments...)...)
+		runner := exec.CommandContext(t.Context(), program, arguments...)
 		runner.Stdout, runner.Stderr = &log, &log
 		fixture.OK(t, kerneltest.Do(lan.Host, runner.Start))
 		return runner, &log
 	}
-	run := func(succeeds bool, want []string, arguments ...string) {
+	run := func(want []string, arguments ...string) {
 		t.Helper()
 		runner, log := start(arguments...)
-		if err := runner.Wait(); (err == nil) != succeeds {
+		if err := runner.Wait(); err != nil {
 			t.Errorf("%q ended with %v: %s", arguments, err, log.String())
 		}
 		for _, text := range want {
@@ -91,16 +91,17 @@ func TestRunnerOfTheManual(t *testing.T) {
 			}
 		}
 
-		e := fixture.Must[*engine.Engine](t)(engine.Open(t.Context(), engine.Config{DataDir: state, ExecRoot: "/run/runner", HostNamespace: lan.Host}))
+		e := fixture.Must[*engine.Engine](t)(engine.Open(t.Context(), engine.Config{DataDir: "/var/lib/runner", ExecRoot: "/run/runner", HostNamespace: lan.Host}))
 		defer e.Close()
-		if containers, policies := e.Containers(), e.View().NetworkByName("jobs").Policies; len(containers)+len(policies) > 0 {
-			t.Errorf("%q leaves %d containers and %d policies", arguments, len(containers), len(policies))
+		if containers := e.Containers(); len(containers) > 0 {
+			t.Errorf("%q leaves %d containers", arguments, len(containers))
 		}
 	}
 
-	const probe = `grep -E 'CapEff|NoNewPrivs' /proc/self/status; exec 3<>/dev/tcp/www.example.org/80 && echo reached; getent hosts edge.example.org || echo refused`
-	run(true, []string{"CapEff:\t0000000000000000", "NoNewPrivs:\t1", "reached", "refused"}, "-allow", "www.example.org:80", "bash", "-c", probe)
-	run(false, []string{"deadline exceeded"}, "-timeout", "1s", "sh", "-c", "sleep 600 & sleep 600")
+	const probe = `grep -E 'CapEff|NoNewPrivs' /proc/self/status; /usr/sbin/tc qdisc; exec 3<>/dev/tcp/www.example.org/90 && echo reached
+		getent hosts edge.example.org || echo refused; exec 3<>/dev/tcp/` + other4 + `/90`
+	run([]string{"CapEff:\t0000000000000000", "NoNewPrivs:\t1", "rate 100Mbit", "reached", "refused", "edge.example.org (DNS) denied", other4 + ":90/tcp denied"},
+		"-allow", "www.example.org:90", "bash", "-c", probe)
 
 	runner, log := start("sh", "-c", "sleep 600 & echo started; sleep 600")
 	for range kerneltest.Poll(kerneltest.Limit) {
@@ -110,5 +111,5 @@ func TestRunnerOfTheManual(t *testing.T) {
 	}
 	fixture.OK(t, runner.Process.Kill())
 	_ = runner.Wait() // it reports the kill, once all processes of the job have closed its output
-	run(true, []string{"removing the leftovers of org/repo#12"}, "true")
+	run([]string{"again"}, "echo", "again")
 }

@@ -16,7 +16,7 @@ func systemTests() []selection {
 		{dir: "test/deploy", only: []string{"TestLifeOfAProject", "TestSameAsCompose", "TestDifferencesAreDocumented"}},
 		{dir: "test/dnet", only: append(smokeTests()[0].only,
 			"TestTryPage", "TestTryPageExposesNothing", "TestRunPage", "TestClusterInTwoCommands", "TestWorker", "TestPublishedService", "TestPolicyCluster",
-			"TestHostStartsWithoutQuorum", "TestClusterWait", "TestEgressCommands", "TestApply", "TestPluginCreatesOverlay",
+			"TestHostStartsWithoutQuorum", "TestClusterWait", "TestEgressCommands", "TestRunWithAllowList", "TestApply", "TestPluginCreatesOverlay",
 			"TestListeners", "TestListenersInSource",
 			"TestDoctorConnectsToServices", "TestHostnameResolves", "TestPeerDoesNotReachHost", "TestForwardedUDPFlowsMove",
 			"TestPodmanCreatesOverlay", "TestServiceExistsAlready", "TestPreferLocal",

@@ -28,7 +28,7 @@ type runFlags struct {
 	publish, dns, search, hosts  []string
 	dnsOptions                   []string
 	domain                       string
-	labels, expose               []string
+	labels, expose, allow        []string
 	name, hostname, mac, service string
 	publishService               []string
 	detach, publishAll           bool
@@ -49,6 +49,7 @@ The host is reachable as host.docker.internal and host.containers.internal.`,
 		Example: `  dnet run -- ip address
   dnet run --network web --name www -p 8080:80 -- python3 -m http.server -d /srv/www 80
   dnet run -d --name db -e PGDATA=/srv/db -- postgres
+  dnet run --allow pypi.org:443 -- curl https://pypi.org/
   dnet run --network none -- sh
   dnet run --network host -- ss -lnt`,
 		Args: cobra.ArbitraryArgs, Annotations: map[string]string{program: "yes"},
@@ -70,6 +71,7 @@ The host is reachable as host.docker.internal and host.containers.internal.`,
 	flags.StringArrayVar(&f.hosts, "add-host", nil, "/etc/hosts entry as `name:address`, where host-gateway means the host; repeatable")
 	flags.StringVar(&f.hostname, "hostname", "", "host `name` of the container (default: same as --name)")
 	flags.StringArrayVarP(&f.labels, "label", "l", nil, "label as `key=value`; repeatable")
+	flags.StringArrayVar(&f.allow, "allow", nil, "connect only to this `destination`, such as example.org:443, all (the internet) or none; repeatable")
 	flags.StringArrayVar(&f.expose, "expose", nil, "expose a `port[/protocol]` for --publish-all; repeatable")
 	flags.BoolVarP(&f.publishAll, "publish-all", "P", false, "publish all exposed ports on free host ports; see dnet port")
 	flags.BoolVarP(&f.detach, "detach", "d", false, "run in the background and print the container name")
@@ -119,6 +121,7 @@ func (f *runFlags) bodies() (s httpapi.SandboxCreate, connect map[string]httpapi
 	s = httpapi.SandboxCreate{
 		ContainerID: f.name, HostName: f.hostname, DomainName: f.domain, DNS: f.dns, DNSSearch: f.search, DNSOptions: f.dnsOptions, Lifetime: httpapi.LifetimeProcess,
 	}
+	s.Allow = f.allow
 	if s.Ports, err = parsePorts(f.publish); err != nil {
 		return s, nil, err
 	}

@@ -18,8 +18,16 @@ func (pc policyCheck) checkEgress() bool {
 	}
 
 	where := pc.packet.describeSender()
-	rule := fmt.Sprintf("policy %q", verdict.By)
+	rule := nameEgressRule(verdict.By)
 	switch {
+	case verdict.Unlisted:
+		what := fmt.Sprintf("its allow-list does not allow %s on %s, and it has not resolved an allowed name to that address",
+			pc.packet.destination, pc.packet.portText())
+		if verdict.Refused {
+			what += ": the connection is refused"
+		}
+		pc.dropUnlisted(what, pc.destinationForList(verdict.Confinement))
+		return false
 	case verdict.Allowed && verdict.Name != "":
 		what := fmt.Sprintf("its egress policies allow the packet, because it has resolved %q to that address",
 			verdict.Name)
@@ -39,6 +47,52 @@ func (pc policyCheck) checkEgress() bool {
 	return true
 }
 
+// nameEgressRule returns the text for the rule of a step, given the title of a policy or an allow-list.
+func nameEgressRule(title string) string {
+	if title == cnm.AllowListName {
+		return "its allow-list"
+	}
+	return fmt.Sprintf("policy %q", title)
+}
+
+// dropUnlisted adds the step for a packet that the sender's allow-list stops. The destination would allow it.
+func (pc policyCheck) dropUnlisted(what, destination string) {
+	advice, allowed := adviceListContainers, destination+":"+pc.packet.portText()
+	if _, err := cnm.ParseDestination(allowed); err == nil {
+		advice = fmt.Sprintf("to allow it, add %q to the container's allow-list (--allow, or SetEgress in Go)", allowed)
+	}
+	pc.trace.dropByRule(pc.packet.describeSender(), what, nameEgressRule(cnm.AllowListName), advice)
+}
+
+// destinationForList returns the packet's destination in the syntax of an allow-list.
+func (pc policyCheck) destinationForList(c cnm.Confinement) (text string) {
+	for _, list := range c.ListPolicies() {
+		var byLabels bool
+		if text, byLabels = pc.destinationFor(list); byLabels {
+			break
+		}
+	}
+	return text
+}
+
+// hasNeighbourNamed reports whether a container or service of the networks, on any host, has a name.
+func (pc policyCheck) hasNeighbourNamed(networks []*cnm.Network, name string) bool {
+	v, selector := pc.options.Engine.View(), map[string]string{cnm.LabelName: name}
+	for _, n := range networks {
+		for _, ep := range v.EndpointsOf(n.ID) {
+			if cnm.Selected(selector, cnm.LabelsOf(ep, v.Sandbox(ep.SandboxID))) {
+				return true
+			}
+		}
+		for place := range cnm.RemotesOf(v, n.ID).Values() {
+			if place.Name == name || cnm.Selected(selector, place.Labels) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // hasEgressPolicy reports whether egress policies restrict a container.
 func hasEgressPolicy(v *cnm.View, sb *cnm.Sandbox) bool { return cnm.EgressOf(v, sb).Selected() }
 
@@ -52,6 +106,12 @@ func (pc policyCheck) checkEgressForName(name string) bool {
 	}
 
 	switch {
+	case verdict.List != nil && pc.hasNeighbourNamed(verdict.Networks, name):
+		pc.dropUnlisted(fmt.Sprintf("its allow-list does not name its neighbour %q, so that name does not resolve", name), cnm.LabelName+"="+name)
+		return false
+	case verdict.Unlisted:
+		pc.dropUnlisted(fmt.Sprintf("its allow-list does not allow the name %q: it does not resolve", name), name)
+		return false
 	case !resolves:
 		what := fmt.Sprintf("no container on its networks is named %q, and no egress policy allows that name: "+
 			"it does not resolve%s", name, pc.suggestNames(name))
@@ -60,7 +120,7 @@ func (pc policyCheck) checkEgressForName(name string) bool {
 	case verdict.Allowed:
 		pc.trace.addStep(pc.packet.describeSender(),
 			fmt.Sprintf("its egress policies allow %s at the public addresses of %q", pc.packet.portText(), name),
-			fmt.Sprintf("policy %q", verdict.By), pass)
+			nameEgressRule(verdict.By), pass)
 	default:
 		pc.trace.note(pc.packet.describeSender(),
 			fmt.Sprintf("its egress policies let %q resolve, but open no %s for it: only a rule for the address would",

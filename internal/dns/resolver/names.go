@@ -137,6 +137,8 @@ func (a *addresses) appendTo(out []netip.Addr) []netip.Addr {
 // empty.
 type View struct {
 	layers []*Names
+	// isVisible is nil unless [View.Only] has made the view.
+	isVisible func(netip.Addr) bool
 }
 
 // NewView returns a View that searches a container's private names first, and then each network's names in order. It
@@ -163,7 +165,7 @@ func (v *View) each(key []byte, fn func(*node) bool) bool {
 		return false
 	}
 	for _, layer := range v.layers {
-		at := layer.node(key)
+		at := v.visiblePart(layer.node(key))
 		if at == nil {
 			continue
 		}
@@ -214,7 +216,7 @@ func (v *View) name(addr netip.Addr) (name []byte, inside bool) {
 		return nil, false
 	}
 	for _, layer := range v.layers {
-		if name := layer.table.name(addr); name != nil {
+		if name := layer.table.name(addr); name != nil && (v.isVisible == nil || v.isVisible(addr)) {
 			return layer.domain.show(name), true
 		}
 	}

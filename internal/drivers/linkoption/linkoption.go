@@ -15,17 +15,21 @@ import (
 	"github.com/docker/libnetwork/internal/util/label"
 )
 
-// Endpoint option names.
+// Names of the endpoint options that limit the container's incoming and outgoing traffic, in bits per second.
+const (
+	OptIngress = prefix + "bandwidth.ingress"
+	OptEgress  = prefix + "bandwidth.egress"
+)
+
+// Names of the other endpoint options.
 const (
 	prefix       = "com.docker.network.endpoint."
 	optName      = prefix + "name"
 	optIfname    = prefix + "ifname"
 	optSysctls   = prefix + "sysctls"
-	optIngress   = prefix + "bandwidth.ingress"
-	optEgress    = prefix + "bandwidth.egress"
 	burst        = ".burst"
-	inBurst      = optIngress + burst
-	outBurst     = optEgress + burst
+	inBurst      = OptIngress + burst
+	outBurst     = OptEgress + burst
 	bitsPerByte  = 8
 	headerLength = 18 // bytes in an Ethernet header with a VLAN tag
 )
@@ -71,7 +75,7 @@ func ParseOurs(ep *cnm.Endpoint, mtu int) (*Endpoint, error) {
 
 // known returns the names of the options that every endpoint with an interface accepts.
 func known() [][]string {
-	return [][]string{{optName}, {optIfname}, {optSysctls}, {optIngress}, {optEgress}, {inBurst}, {outBurst}}
+	return [][]string{{optName}, {optIfname}, {optSysctls}, {OptIngress}, {OptEgress}, {inBurst}, {outBurst}}
 }
 
 func parse(options map[string]string, mtu int) (*Endpoint, error) {
@@ -96,7 +100,7 @@ func parse(options map[string]string, mtu int) (*Endpoint, error) {
 	if mtu == 0 {
 		mtu = netstate.DefaultMTU
 	}
-	e.Ingress, e.Egress = bandwidth(d, optIngress, mtu), bandwidth(d, optEgress, mtu)
+	e.Ingress, e.Egress = bandwidth(d, OptIngress, mtu), bandwidth(d, OptEgress, mtu)
 	return e, d.Err()
 }
 

@@ -33,6 +33,8 @@ type dnsScope struct {
 	// they cannot reach Docker's server, ours also resolves the names that Docker's would.
 	namespace string
 	mode      netstate.RedirectMode
+	// isVisible, if not nil, says which addresses a container with an allow-list may learn.
+	isVisible func(netip.Addr) bool
 	// view is cached. It was built from report, and from the networks when their versions had this sum.
 	view    *resolver.View
 	version uint64
@@ -80,7 +82,7 @@ func (f *Feature) viewOf(s *dnsScope, report *dockerReport, delegate bool) *reso
 	}
 	names = append(names, projects.blankTable())
 	if len(s.aliases) == 0 {
-		return resolver.NewView(nil, names...)
+		return resolver.NewView(nil, names...).Only(s.isVisible)
 	}
 	var own []resolver.Record
 	found := make(map[string]bool)
@@ -90,7 +92,7 @@ func (f *Feature) viewOf(s *dnsScope, report *dockerReport, delegate bool) *reso
 			own = append(own, resolver.Record{Name: a.alias, Addrs: addresses})
 		}
 	}
-	return resolver.NewView(resolver.NewNames(own, nil, nil), names...)
+	return resolver.NewView(resolver.NewNames(own, nil, nil), names...).Only(s.isVisible)
 }
 
 // updateScope updates the networks and aliases that the sandbox can resolve, from its endpoints in v.
@@ -99,6 +101,9 @@ func (b *sandboxDNS) updateScope(v *cnm.View) {
 	scope := &dnsScope{mode: redirectMode(v, b.id)}
 	if sb != nil {
 		scope.project = cnm.ProjectOf(sb.Runtime.Labels)
+	}
+	if sb != nil && sb.AllowList != nil {
+		scope.isVisible = func(address netip.Addr) bool { return b.f.Flows.Egress.Reveals(b.id, address) }
 	}
 	if isDockerSandbox(sb) {
 		scope.namespace = sb.NamespacePath()

@@ -179,3 +179,8 @@ func (fakeFirewall) ConnectionLimit(context.Context) (netstate.ConnectionLimit, 
 
 // Tracked returns nil, because a fake host has no connections.
 func (fakeFirewall) Tracked(context.Context, int) (map[netip.Addr]int, error) { return nil, nil }
+
+// EndOutbound does nothing, because the fake has no connections.
+func (fakeFirewall) EndOutbound(context.Context, string, []netip.Addr, netstate.DestinationFilter) error {
+	return nil
+}

@@ -1,8 +1,12 @@
 package nflog
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
@@ -32,6 +36,8 @@ const (
 	socketBuffer = 4 << 20
 	// The kernel sends a batch when it has batchBytes, or batchTime hundredths of a second after its first packet.
 	batchBytes, batchTime = 16 << 10, 1
+	// longestBatch is batchTime, and the two ticks by which the timer can be late on a kernel with 100 Hz.
+	longestBatch = (batchTime + 2) * 10 * time.Millisecond
 	// maxNames is the maximum number of bridge port names that a Reader caches.
 	maxNames = 1 << 13
 )
@@ -43,6 +49,13 @@ type Reader struct {
 	names map[uint32]string
 	// next is the sequence number that the next packet has if none is lost.
 	next uint32
+
+	// acknowledged has the sequence numbers of the acknowledgements that the last Read has received.
+	acknowledged []uint32
+	// flushes maps the sequence number of each waiting Flush to the channel that ends its wait.
+	flushes  sync.Map
+	sequence atomic.Uint32
+	closed   chan struct{}
 }
 
 // Open binds to an nflog group in the calling thread's namespace.
@@ -70,16 +83,56 @@ func Open(group uint16) (*Reader, error) {
 	if err != nil {
 		return nil, errno.Wrap(op, errors.Join(err, conn.Close()))
 	}
-	return &Reader{conn: conn, names: make(map[uint32]string)}, nil
+	return &Reader{conn: conn, names: make(map[uint32]string), closed: make(chan struct{})}, nil
 }
 
 // Close closes the socket, which interrupts Read.
-func (r *Reader) Close() error { return r.conn.Close() }
+func (r *Reader) Close() error {
+	close(r.closed)
+	return r.conn.Close()
+}
+
+// Flush waits until the caller of Read has handled the packets that were logged before the call, and has called Read again.
+// The kernel cannot be asked to send its batch, so Flush first waits for the batch's timer. It then sends a request, whose
+// acknowledgement queues up behind the packets.
+func (r *Reader) Flush(ctx context.Context) error {
+	sequence, done := r.sequence.Add(1), make(chan struct{})
+	r.flushes.Store(sequence, done)
+	defer r.flushes.Delete(sequence)
+
+	// Repeat the request, because a full socket buffer drops the acknowledgement too.
+	for {
+		select {
+		case <-done:
+			return nil
+		case <-r.closed:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(longestBatch):
+		}
+
+		header := netlink.Header{Type: netlink.Noop, Flags: netlink.Request | netlink.Acknowledge, Sequence: sequence}
+		if _, err := r.conn.Send(netlink.Message{Header: header}); err != nil {
+			return errno.Wrap("flush the firewall's log", err)
+		}
+	}
+}
 
 // Read waits for packets and returns them, with the number of packets that the kernel dropped before them.
 func (r *Reader) Read() (packets []netstate.LoggedPacket, lost uint64, err error) {
+	for _, sequence := range r.acknowledged {
+		if done, waits := r.flushes.LoadAndDelete(sequence); waits {
+			close(done.(chan struct{}))
+		}
+	}
+	r.acknowledged = nil
+
 	messages, err := r.conn.Receive()
 	for _, m := range messages {
+		if m.Header.Type == netlink.Error {
+			r.acknowledged = append(r.acknowledged, m.Header.Sequence)
+		}
 		if m.Header.Type != messagePacket || len(m.Data) < genericSize {
 			continue
 		}

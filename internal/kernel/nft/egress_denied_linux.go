@@ -55,6 +55,9 @@ func (o Options) addDenied(l *layout, suffix string, quiet match) {
 	}
 	if l.table.Family == nftables.TableFamilyBridge {
 		chains = append(chains, chain{name: chainRefuses, rules: slices.Concat(report, refusal())})
+	} else { // only this table can tell that an allowed name or the internet has led to the host
+		refuse := static("refuse a connection to the host", opening(), resetTCP()).onlyFor(hasInetReject)
+		chains[1].rules = slices.Concat(report, []rule{refuse}, deny)
 	}
 
 	l.chains = append(chains, l.chains...)

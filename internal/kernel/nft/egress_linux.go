@@ -108,7 +108,7 @@ func egressShapes() []setShape {
 		{name: setPlaced, key: types(name)},
 		{name: setHearing, key: types(name), learned: maxFlows},
 	}
-	out = slices.Concat(out, egressPolicies().shapes(), refusalShapes())
+	out = slices.Concat(out, egressPolicies().shapes(), refusalShapes(), listShapes())
 	for _, f := range families() {
 		address := f.addressType()
 		out = append(out,
@@ -138,7 +138,7 @@ func (o Options) egressFrames() layout {
 	refused := static("drop a denied SYN that has not passed the inet table", priorityIs(refusePriority), drop())
 	l := layout{
 		table: &nftables.Table{Name: o.Table + egressSuffix, Family: nftables.TableFamilyBridge}, only: netstate.Intent.IsEgress, shapes: egressShapes(),
-		chains: slices.Concat([]chain{allows()}, egressPolicies().loop(chainPlaces, chainAllows), []chain{
+		chains: slices.Concat(policyChains(), []chain{
 			byName(), granted(), allowed(), reports(), sends(), replies(), tagged("", append(forwardedReports(), refused)...), hearsPorts(), hears(),
 			base("prerouting", nftables.ChainHookPrerouting, priorityOffset(bridgeFilter(), 2), nftables.ChainTypeFilter,
 				static("tag and check frames from containers with egress policies", tag(), goTo(chainSends))),
@@ -168,6 +168,7 @@ func (o Options) egressPackets() layout {
 				static("deny: no egress policy allows it", goTo(chainDenied)),
 			}},
 			tagged(routedSuffix, append(routedRefusal(),
+				static("an allow-list's internet excludes the host's own addresses", priorityIs(internetPriority), toHost(), goTo(chainReplies)),
 				static("an allowed DNS name gives no access to the host's own addresses", priorityIs(namePriority), toHost(), goTo(chainReplies)))...),
 			base("prerouting", nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityConntrack, 1), nftables.ChainTypeFilter,
 				static("accept tagged packets of established connections early", hasPriority(), answers(), isTag(routedSuffix), pass()),
@@ -240,7 +241,10 @@ func tagged(suffix string, more ...rule) chain {
 		static("check for a reply if tagged with a policy", isTag(suffix), goTo(chainReplies)),
 		static("check for a reply if tagged with a policy that was just removed", meta(expr.MetaKeyPRIORITY, register1), inSet(setRetired+suffix), goTo(chainReplies)),
 		static("check for a reply if the container's labels are not known yet", priorityIs(netstate.PendingPolicy), goTo(chainReplies)),
-	}, more, []rule{static("accept destinations that a DNS answer has allowed", priorityIs(namePriority), pass())})}
+	}, more, []rule{
+		static("accept destinations that a DNS answer has allowed", priorityIs(namePriority), pass()),
+		static("accept the internet that an allow-list allows", priorityIs(internetPriority), pass()),
+	})}
 }
 
 // sends returns the chain that checks frames sent by containers with egress policies. The chain clears the tag (the
@@ -314,10 +318,10 @@ func egressPolicies() policyList {
 	return policyList{name: "places", link: expr.MetaKeyIIFNAME, many: needManyEgress}
 }
 
-// allows returns the chain that accepts the frames that a single egress policy allows. The calling chain selects the
+// allows returns a chain that gives a verdict to the frames that a single egress policy allows. The calling chain selects the
 // policy by storing the policy's number in the packet's priority.
-func allows() chain {
-	c := chain{name: chainAllows}
+func allows(name string, verdict match) chain {
+	c := chain{name: name}
 	for _, f := range families() {
 		for _, protocol := range reachProtocols() {
 			is, key := etherType(f.etherType()), all(meta(expr.MetaKeyPRIORITY, register1), f.address(f.destination, behindOne))
@@ -327,8 +331,8 @@ func allows() chain {
 				is = all(is, isProtocol(f.ping))
 			}
 			c.rules = append(c.rules,
-				static("accept allowed containers", is, key, inSet(reachSet(setPeers, protocol, f.suffix)), pass()),
-				static("accept allowed subnets", is, key, inSet(reachSet(setSubnets, protocol, f.suffix)), pass()))
+				static("match allowed containers", is, key, inSet(reachSet(setPeers, protocol, f.suffix)), verdict),
+				static("match allowed subnets", is, key, inSet(reachSet(setSubnets, protocol, f.suffix)), verdict))
 		}
 	}
 	return c
@@ -435,6 +439,8 @@ func egressElements(i netstate.Intent) (out []element) {
 				add(setAudited+table, number, nil)
 			}
 		}
+	case netstate.Narrow, netstate.Internet, netstate.Exclude:
+		return listElements(i, suffix)
 	case netstate.Await:
 		add(setAwaiting, linkName(i.Link), number)
 	case netstate.Settled:

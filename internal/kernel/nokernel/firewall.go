@@ -31,6 +31,10 @@ func (firewall) Track(context.Context, string, []netip.Addr, func(netip.Addr) bo
 	return noFirewall()
 }
 
+func (firewall) EndOutbound(context.Context, string, []netip.Addr, netstate.DestinationFilter) error {
+	return noFirewall()
+}
+
 func (firewall) ConnectionLimit(context.Context) (netstate.ConnectionLimit, error) {
 	return netstate.ConnectionLimit{}, noFirewall()
 }
@@ -50,3 +54,5 @@ func (packetLog) Counters(context.Context) (none netstate.VerdictCounters, _ err
 }
 
 func (packetLog) CanTrace(context.Context) error { return noFlows() }
+
+func (packetLog) Flush(context.Context) error { return noFlows() }

@@ -15,6 +15,9 @@ type PacketLog interface {
 	// an error, it calls the "failed" callback. The returned stop function ends the goroutine and waits for it. There
 	// can be only one reader at a time.
 	Read(ctx context.Context, deliver func(packets []netstate.LoggedPacket, lost uint64), failed func(error)) (stop func(), err error)
+	// Flush waits until the reader has delivered the packets that were logged before the call. Without a reader, it returns
+	// at once.
+	Flush(ctx context.Context) error
 	// Counters returns the rules' packet counters, whether or not Read is active.
 	Counters(ctx context.Context) (netstate.VerdictCounters, error)
 	// CanTrace returns nil if the kernel can log new connections for a [netstate.Trace], and otherwise an error that

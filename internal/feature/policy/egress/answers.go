@@ -114,12 +114,11 @@ func (c *container) learn(r *rules, a resolver.Answer) map[netip.Addr]holders {
 		if !r.resolves(origin.name) {
 			continue
 		}
-		opens := len(r.ports(origin.name)) > 0
 		for _, record := range a.Records {
 			h := holder{name: origin.name, used: now, valid: now.Add(min(record.TTL, maxTTL)), forgeable: a.Forgeable || origin.forgeable}
 			if record.Alias != "" {
 				c.addAlias(r, record.Alias, h)
-			} else if opens && c.f.opens(r.moment, record.Address) {
+			} else if len(r.ports(origin.name, record.Address)) > 0 && c.f.opens(r.moment, record.Address) {
 				out[record.Address] = append(out[record.Address], h)
 			}
 		}
@@ -180,7 +179,7 @@ func (c *container) renewed(r *rules, fresh map[netip.Addr]holders) (next map[ne
 				all = all.with(h)
 			}
 		}
-		is := r.grantOf(all)
+		is := r.grantOf(address, all)
 		if !moved && slices.Equal(all, was.holders) && slices.Equal(is.ports, was.ports) {
 			continue
 		}

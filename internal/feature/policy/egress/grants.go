@@ -106,7 +106,7 @@ func (c *container) decide(r *rules, address netip.Addr, all holders) grant {
 	if !c.f.opens(r.moment, address) {
 		return grant{}
 	}
-	return r.grantOf(all)
+	return r.grantOf(address, all)
 }
 
 // evict limits the container to maxGrants allowed (address, port) pairs. The "next" map holds the pending firewall

@@ -2,6 +2,7 @@ package egress
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -131,10 +132,10 @@ type grant struct {
 }
 
 // grantOf returns the ports and expiry that the policies allow for an address to which the given DNS names resolved.
-func (r *rules) grantOf(all holders) (g grant) {
+func (r *rules) grantOf(address netip.Addr, all holders) (g grant) {
 	var ranges []cnm.PolicyPorts
 	for _, h := range all {
-		if ports, until := r.ports(h.name), r.until(h); len(ports) > 0 && !until.IsZero() {
+		if ports, until := r.ports(h.name, address), r.until(h); len(ports) > 0 && !until.IsZero() {
 			g.holders, g.until, ranges = append(g.holders, h), later(g.until, until), append(ranges, ports...)
 		}
 	}

@@ -22,23 +22,48 @@ func (f *Feature) Judge(sandboxID string, protocol netstate.Protocol, to netip.A
 	r, v := c.rules(), f.Core.View()
 	out := cnm.EgressVerdict{Confinement: r.Confinement, Allowed: true}
 	owners := sync.OnceValue(func() [][]peer { return peersAt(v, to.Addr()) })
-	for i, x := range r.indexes {
-		coversPort := func(ports cnm.PolicyPorts) bool { return ports.Cover(uint8(protocol), to.Port()) }
-		byAddress := func(d cnm.Destination) bool {
-			return coversPort(d.Ports) && (d.Everything || d.Prefix.Contains(to.Addr()))
-		}
-		bySelector := func(holders []peer) bool { return slices.ContainsFunc(portsToAll(r.Policies[i], holders), coversPort) }
-		if slices.ContainsFunc(x.others, byAddress) || slices.ContainsFunc(owners(), bySelector) {
-			out.By = r.Policies[i].Title()
-			return out
-		}
+
+	by, isListed := f.judgeAddress(r, protocol, to, owners)
+	if out.By = by; by != "" {
+		return out
 	}
 	if out.Name, out.By = c.grantedBy(r, protocol, to); out.Name != "" {
 		return out
 	}
 	out.Allowed = to == netip.AddrPortFrom(f.DNS, dnsPort) && protocol != netstate.SCTP
+	out.Unlisted = !out.Allowed && !isListed
 	out.Refused = !out.Passes() && protocol == netstate.TCP && !r.waits(v, sandboxID, to.Addr(), owners())
 	return out
+}
+
+// judgeAddress returns the title of a policy or allow-list that allows a connection without any DNS name, or "". It also
+// reports whether the allow-list alone does, which is true without a list. The function owners calls peersAt.
+func (f *Feature) judgeAddress(r *rules, protocol netstate.Protocol, to netip.AddrPort, owners func() [][]peer) (by string, isListed bool) {
+	coversPort := func(ports cnm.PolicyPorts) bool { return ports.Cover(uint8(protocol), to.Port()) }
+	allows := func(x *index, allIncludes bool, policies ...cnm.EgressPolicy) bool {
+		byAddress := func(d cnm.Destination) bool {
+			return coversPort(d.Ports) && ((d.Everything && allIncludes) || d.Prefix.Contains(to.Addr()))
+		}
+		bySelector := func(p cnm.EgressPolicy) bool {
+			selects := func(holders []peer) bool { return slices.ContainsFunc(portsToAll(p, holders), coversPort) }
+			return p.NamesContainers() && slices.ContainsFunc(owners(), selects)
+		}
+		return slices.ContainsFunc(x.others, byAddress) || slices.ContainsFunc(policies, bySelector)
+	}
+
+	if r.List != nil && !allows(r.list, r.list.everything && f.isInternet(r.Confinement, to.Addr()), r.ListPolicies()...) {
+		return "", false
+	}
+	if !r.SelectedByLabel() {
+		return cnm.AllowListName, true
+	}
+
+	for i, x := range r.indexes {
+		if allows(x, true, r.Policies[i]) {
+			return r.Policies[i].Title(), true
+		}
+	}
+	return "", true
 }
 
 // peersAt returns the containers, on any host, that have the given address. It groups them by network.
@@ -72,7 +97,7 @@ func (c *container) grantedBy(r *rules, protocol netstate.Protocol, to netip.Add
 	g := c.grants[to.Addr()]
 	c.mu.Unlock()
 	for _, h := range g.holders {
-		if by := r.byName(h.name, uint8(protocol), to.Port()); by != "" && !r.until(h).IsZero() && !c.f.isHost(to.Addr()) {
+		if by := r.byName(h.name, to.Addr(), uint8(protocol), to.Port()); by != "" && !r.until(h).IsZero() && !c.f.isHost(to.Addr()) {
 			return h.name, by
 		}
 	}

@@ -36,7 +36,7 @@ func (f *Feature) Problems(ctx context.Context) []string {
 		if held(v, sb) && time.Since(sb.Created) > startTime {
 			found[i] = []string{fmt.Sprintf("container %q: egress policies may select it and its link to %s is not known, so new containers there reach nothing; "+
 				"give the daemon Docker's API socket, or remove the container", sb.Called(), cnm.GatewayNetwork)}
-		} else if len(egress.Policies) > 0 {
+		} else if len(egress.Policies) > 0 || egress.List != nil {
 			found[i] = f.problems(ctx, v, sb, egress)
 			// Run concurrently, because each check may wait for a DNS probe.
 			group.Go(func() { found[i] = append(found[i], f.describeDNSBypass(ctx, v, sb, egress)...) })
@@ -64,6 +64,9 @@ func (f *Feature) problems(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c 
 }
 
 func describe(sb *cnm.Sandbox, c cnm.Confinement, problem string) string {
+	if len(c.Policies) == 0 {
+		return fmt.Sprintf("container %q: it has an allow-list, but %s", sb.Called(), problem)
+	}
 	return fmt.Sprintf("container %q: egress policy %q selects it, but %s", sb.Called(), c.Policies[0].Title(), problem)
 }
 
@@ -73,7 +76,14 @@ func (f *Feature) unfiltered(v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) (o
 	if len(c.Policies) > netstate.MostPolicies {
 		out = append(out, fmt.Sprintf("so do %d more, and the limit is %d; list several destinations in one policy", len(c.Policies)-1, netstate.MostPolicies))
 	}
-	_, unbridged, err := f.ports(v, sb)
+	if len(c.Policies) == 0 && sb.Namespace.Kind == cnm.Awaited {
+		return nil, nil // it has no links yet; the change that supplies its namespace is checked again
+	}
+
+	ports, unbridged, err := f.ports(v, sb)
+	if c.List != nil { // for policies by label, package policy checks this
+		out = append(out, describeUnchecked(ports)...)
+	}
 	for _, ep := range unbridged {
 		n := v.Network(ep.NetworkID)
 		out = append(out, fmt.Sprintf("its link to network %q of driver %q passes no bridge of the host and cannot be filtered; use bridge or overlay networks only", n.Name, n.Driver))
@@ -92,12 +102,17 @@ func (f *Feature) describeForeignInterfaces(ctx context.Context, v *cnm.View, sb
 		return []string{"the daemon cannot find its link to " + cnm.GatewayNetwork + "; give the daemon Docker's API socket and mount namespace"}
 	}
 
-	exits, err := f.Links.Exits(ctx, path) // maps each interface to its veth peer on the host
+	ports, _, _ := f.ports(v, sb) // on error, the interface is reported as foreign
+	return f.describeExits(ctx, path, ports)
+}
+
+// describeExits returns a message for each interface that leads out of a namespace, other than through the given ports.
+func (f *Feature) describeExits(ctx context.Context, namespace string, ports []port) (out []string) {
+	exits, err := f.Links.Exits(ctx, namespace) // maps each interface to its veth peer on the host
 	if err != nil {
 		return nil // the container has exited or not started
 	}
 
-	ports, _, _ := f.ports(v, sb) // on error, the interface is reported as foreign
 	filtered := make(map[string]bool)
 	for _, p := range ports {
 		filtered[p.link] = true
@@ -115,7 +130,7 @@ func (f *Feature) describeForeignInterfaces(ctx context.Context, v *cnm.View, sb
 // cannot work as written. It returns a description of the problem, or nil.
 func (f *Feature) describeDNSBypass(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) []string {
 	const advice = "; with Docker 28 or later, restart it; otherwise run dnet setup docker --restart, and start it again without --dns"
-	allowsNames := slices.ContainsFunc(c.Policies, func(p cnm.EgressPolicy) bool { return len(f.indexOf(p.Egress).names) > 0 })
+	allowsNames := slices.ContainsFunc(append(c.ListPolicies(), c.Policies...), func(p cnm.EgressPolicy) bool { return len(newIndex(p.Egress).names) > 0 })
 	members := v.Members(sb.ID)
 
 	if sb.Namespace.Kind != cnm.Handover { // not a Docker container

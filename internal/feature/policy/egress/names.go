@@ -19,7 +19,7 @@ import (
 type moment struct {
 	// over is closed when the next commit makes this cache stale.
 	over chan struct{}
-	// used reports whether any network has an egress policy, or any container is closed for want of one.
+	// used reports whether any network has an egress policy, or any container has an allow-list or is closed.
 	used func() bool
 	// clients maps the source addresses of DNS queries to sandbox IDs.
 	clients func() map[netip.Addr]string
@@ -54,8 +54,8 @@ func (f *Feature) newMoment() *moment {
 }
 
 func restrictsAny(v *cnm.View) bool {
-	isClosed := func(sb *cnm.Sandbox) bool { return sb.Closed.Egress }
-	return slices.ContainsFunc(v.Networks(), (*cnm.Network).HasEgress) || slices.ContainsFunc(v.Sandboxes(), isClosed)
+	isConfined := func(sb *cnm.Sandbox) bool { return sb.Closed.Egress || sb.AllowList != nil }
+	return slices.ContainsFunc(v.Networks(), (*cnm.Network).HasEgress) || slices.ContainsFunc(v.Sandboxes(), isConfined)
 }
 
 // clientsOf maps container IP addresses to sandbox IDs. If several sandboxes have the same address, the newest sandbox
@@ -90,6 +90,12 @@ func (f *Feature) indexOf(e *cnm.Egress) *index {
 	if known, is := f.indexes.Load(e); is {
 		return known.(*index)
 	}
+	x := newIndex(e)
+	f.indexes.Store(e, x)
+	return x
+}
+
+func newIndex(e *cnm.Egress) *index {
 	x := &index{names: make(map[string][]cnm.PolicyPorts), keepOpen: e.KeepOpen}
 	for _, d := range e.Allow {
 		switch x.everything = x.everything || d.Everything; {
@@ -101,7 +107,6 @@ func (f *Feature) indexOf(e *cnm.Egress) *index {
 			x.others = append(x.others, d)
 		}
 	}
-	f.indexes.Store(e, x)
 	return x
 }
 
@@ -132,63 +137,6 @@ func (x *index) ports(name string) []cnm.PolicyPorts {
 func (x *index) resolves(name string) bool {
 	_, listed := x.match(name)
 	return listed || x.everything
-}
-
-// rules holds the egress policies in force for one container between two commits.
-type rules struct {
-	*moment
-	cnm.Confinement
-	// indexes holds one lookup table of allowed DNS names for each of the container's egress policies, in the same
-	// order as the Policies field.
-	indexes []*index
-	// links lists the container's bridge ports.
-	links []string
-	// unlabelled is set to the sandbox's record while the daemon waits for the runtime to report the container's
-	// labels. It is set only if an egress policy in audit mode might select the container, and is otherwise nil.
-	unlabelled *cnm.Sandbox
-}
-
-func (r *rules) ports(name string) (out []cnm.PolicyPorts) {
-	for _, x := range r.indexes {
-		out = append(out, x.ports(name)...)
-	}
-	return out
-}
-
-func (r *rules) resolves(name string) bool {
-	return slices.ContainsFunc(r.indexes, func(x *index) bool { return x.resolves(name) })
-}
-
-// resolves reports whether the rules allow name, either directly or as the CNAME target of an allowed name.
-func (c *container) resolves(r *rules, name string) bool {
-	return r.resolves(name) || len(c.origins(r, name)) > 1
-}
-
-func (c *container) rules() *rules {
-	m := c.f.now.Load() // read before the records, so that a concurrent commit invalidates the result
-	if r := c.known.Load(); r != nil && r.moment == m {
-		return r
-	}
-	v := c.f.Core.View()
-	sb := v.Sandbox(c.id)
-	r := &rules{moment: m, Confinement: cnm.EgressOf(v, sb)}
-	for _, p := range inForce(r.Confinement) {
-		r.indexes = append(r.indexes, c.f.indexOf(p.Egress))
-	}
-	if sb != nil && awaitsLabels(v, sb) && mayBeAudited(v, sb) {
-		r.unlabelled = sb
-	}
-	if r.Selected() {
-		ports, _, err := c.f.ports(v, sb)
-		if err != nil {
-			c.f.Log.Error("allowed DNS names open nothing for a container", "container", sb.Called(), "error", err)
-		}
-		for _, p := range ports {
-			r.links = append(r.links, p.link)
-		}
-	}
-	c.known.Store(r)
-	return r
 }
 
 // Lookup describes a container's DNS query for an external name.
@@ -274,7 +222,7 @@ func (c gate) Ask(name string) resolver.Verdict {
 	case r.Audit && c.resolves(r, name):
 		return resolver.Verdict{PreferTrusted: true}
 	case c.resolves(r, name):
-		return resolver.Verdict{Trusted: true, Bare: !slices.ContainsFunc(r.indexes, func(x *index) bool { return x.everything })}
+		return resolver.Verdict{Trusted: true, Bare: !r.bothAllow(func(x *index) bool { return x.everything })}
 	case r.Pending:
 		return resolver.Verdict{Undecided: r.over}
 	}
@@ -293,10 +241,11 @@ func (f *Feature) JudgeName(sandboxID, name string, protocol uint8, port uint16)
 	connects = cnm.EgressVerdict{Confinement: r.Confinement, Allowed: !r.Selected()}
 	for _, origin := range c.origins(r, name) {
 		resolves = resolves || r.resolves(origin.name)
-		if by := r.byName(origin.name, protocol, port); by != "" {
+		if by := r.byName(origin.name, netip.Addr{}, protocol, port); by != "" {
 			connects.Allowed, connects.By, connects.Name = true, by, origin.name
 		}
 	}
+	connects.Unlisted = r.List != nil && !resolves && !r.list.resolves(name)
 	return resolves || !r.Selected(), connects
 }
 
@@ -308,21 +257,13 @@ func (f *Feature) Resolving(sandboxID, name string) (titles []string) {
 	}
 	r := c.rules()
 	origins := c.origins(r, name)
+	if r.List != nil {
+		titles = append(titles, cnm.AllowListName)
+	}
 	for i, x := range r.indexes {
 		if slices.ContainsFunc(origins, func(h holder) bool { return x.resolves(h.name) }) {
 			titles = append(titles, r.Policies[i].Title())
 		}
 	}
 	return titles
-}
-
-// byName returns the name (POLICY.NETWORK) of a policy that allows the given DNS name, protocol and port, or "" if none
-// does.
-func (r *rules) byName(name string, protocol uint8, port uint16) string {
-	for i, x := range r.indexes {
-		if slices.ContainsFunc(x.ports(name), func(p cnm.PolicyPorts) bool { return p.Cover(protocol, port) }) {
-			return r.Policies[i].Title()
-		}
-	}
-	return ""
 }

@@ -59,7 +59,10 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 			return nil, err
 		}
 		for _, p := range ports {
-			add(p.owner, slices.Concat(p.policies(confinement), p.awaiting(confinement), f.resolving(p)))
+			add(p.owner, slices.Concat(p.policies(confinement), p.listing(confinement), p.awaiting(confinement), f.resolving(p)))
+		}
+		if confinement.List != nil {
+			add(sb.Owner(), listRules(confinement))
 		}
 		if !confinement.Audit {
 			add(sb.Owner(), sourceCheck(sb.Runtime.Uplink, v.Members(id)))
@@ -100,6 +103,9 @@ func plannedSandboxes(v *cnm.View, c *cnm.Change) []string {
 	for _, pair := range c.Networks {
 		ids = append(ids, allowedBy(v, cmp.Or(pair.Is, pair.Was), cnm.ChangedEgressPolicies(pair))...)
 	}
+	for _, list := range c.ChangedAllowLists(v) {
+		ids = append(ids, allowedBy(v, list.Network, []*cnm.Policy{list.Policy})...)
+	}
 	for _, networkID := range slices.Concat(c.Duplicated, settlingNetworks(v, c)) {
 		for _, ep := range v.EndpointsOf(networkID) {
 			ids = append(ids, ep.SandboxID)
@@ -115,6 +121,8 @@ type port struct {
 	addresses   []netip.Addr
 	// network is nil for the port on Docker's gateway bridge.
 	network *cnm.Network
+	// isChecked is true if the port's driver checks the source addresses of its packets.
+	isChecked bool
 }
 
 // ports returns the bridge ports of a sandbox. It also returns the endpoints that have an interface but no bridge port.
@@ -128,7 +136,7 @@ func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) (out []port, unbridged []*
 		for _, part := range parts {
 			for _, link := range part.Links {
 				if part.Owner == ep.Owner() && part.Namespace == "" && link.Master != "" {
-					out = append(out, port{ep.Owner(), link.Name, cnm.Addresses(ep), v.Network(ep.NetworkID)})
+					out = append(out, port{ep.Owner(), link.Name, cnm.Addresses(ep), v.Network(ep.NetworkID), checksSource(parts, link.Name)})
 				}
 			}
 		}
@@ -137,14 +145,23 @@ func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) (out []port, unbridged []*
 		}
 	}
 	if uplink := sb.Runtime.Uplink; uplink.Gateway != "" {
-		out = append(out, port{sb.Owner(), uplink.Gateway, uplink.Addresses(), nil})
+		out = append(out, port{sb.Owner(), uplink.Gateway, uplink.Addresses(), nil, false})
 	}
 	return out, unbridged, nil
+}
+
+func checksSource(parts []netstate.Part, link string) bool {
+	return slices.ContainsFunc(parts, func(part netstate.Part) bool {
+		return slices.ContainsFunc(part.Intents, func(i netstate.Intent) bool { return i.Kind == netstate.Bound && i.Link == link })
+	})
 }
 
 // policies returns the firewall rules that apply a container's egress policies to the bridge port. If the container has
 // more policies than one port supports, the excess policies allow no traffic.
 func (p port) policies(c cnm.Confinement) (out []netstate.Intent) {
+	if !c.SelectedByLabel() {
+		return []netstate.Intent{{Kind: netstate.Egress, Link: p.link, PolicyNumber: c.List.Number}}
+	}
 	if len(c.Policies) == 0 {
 		return []netstate.Intent{{Kind: netstate.Egress, Link: p.link, PolicyNumber: netstate.PendingPolicy}}
 	}

@@ -22,7 +22,7 @@ func (p port) awaiting(c cnm.Confinement) []netstate.Intent {
 	switch {
 	case c.Pending:
 		return []netstate.Intent{{Kind: netstate.Await, Link: p.link, PolicyNumber: netstate.PendingPolicy}}
-	case p.network != nil && selectAnyIn(c.Policies, p.network):
+	case p.network != nil && awaitsAnyIn(c, p.network):
 		return []netstate.Intent{{Kind: netstate.Await, Link: p.link, PolicyNumber: numberOf(p.network)}}
 	}
 
@@ -40,6 +40,11 @@ func numberOf(n *cnm.Network) uint32 {
 
 func (c peer) isStarting() bool { return c.labels[cnm.LabelRuntimeLabels] == cnm.LabelsPending }
 
+// awaitsAnyIn reports whether a container's allow-list or policies allow containers of network n by their labels or services.
+func awaitsAnyIn(c cnm.Confinement, n *cnm.Network) bool {
+	return selectAnyIn(c.Policies, n) || selectAnyIn(c.ListPolicies(), n)
+}
+
 // selectAnyIn reports whether one of the policies allows containers of network n by their labels or services.
 func selectAnyIn(policies []cnm.EgressPolicy, n *cnm.Network) bool {
 	return slices.ContainsFunc(policies, func(p cnm.EgressPolicy) bool {
@@ -52,23 +57,26 @@ func selectAnyIn(policies []cnm.EgressPolicy, n *cnm.Network) bool {
 // settlingNetworks returns the IDs of the networks whose containers may all gain or lose their Settled rules by a change of
 // policies. In such a network, a changed policy allows containers, and no unchanged policy does.
 func settlingNetworks(v *cnm.View, c *cnm.Change) (ids []string) {
-	var changed []cnm.EgressPolicy
-	isChanged := make(map[[2]string]bool) // by network ID and policy name
+	changed := c.ChangedAllowLists(v)
 	for _, pair := range c.Networks {
-		n := cmp.Or(pair.Is, pair.Was)
 		for _, p := range cnm.ChangedEgressPolicies(pair) {
-			changed, isChanged[[2]string{n.ID, p.Name}] = append(changed, cnm.EgressPolicy{Policy: p, Network: n}), true
+			changed = append(changed, cnm.EgressPolicy{Policy: p, Network: cmp.Or(pair.Is, pair.Was)})
 		}
 	}
 	if len(changed) == 0 {
 		return nil
 	}
 
+	isChanged := make(map[uint32]bool) // by the policy's number
+	for _, p := range changed {
+		isChanged[p.Number] = true
+	}
+
 	for _, n := range v.Networks() {
 		if !selectAnyIn(changed, n) {
 			continue
 		}
-		unchanged := slices.DeleteFunc(v.EgressPoliciesInto(n), func(p cnm.EgressPolicy) bool { return isChanged[[2]string{p.Network.ID, p.Name}] })
+		unchanged := slices.DeleteFunc(v.EgressPoliciesInto(n), func(p cnm.EgressPolicy) bool { return isChanged[p.Number] })
 		if !selectAnyIn(unchanged, n) {
 			ids = append(ids, n.ID)
 		}
@@ -82,7 +90,7 @@ func settlingNetworks(v *cnm.View, c *cnm.Change) (ids []string) {
 func (r *rules) waits(v *cnm.View, sandboxID string, to netip.Addr, holders [][]peer) bool {
 	isAwaited := func(ep *cnm.Endpoint) bool {
 		n := v.Network(ep.NetworkID)
-		if n == nil || !isNeighbourIn(n, to) || !selectAnyIn(r.Policies, n) {
+		if n == nil || !isNeighbourIn(n, to) || !awaitsAnyIn(r.Confinement, n) {
 			return false
 		}
 		return !slices.ContainsFunc(holders, func(some []peer) bool {

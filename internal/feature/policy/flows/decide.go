@@ -65,6 +65,9 @@ func (f *Feature) deciding(s sighting) []string {
 // egress returns the names of a container's egress policies in one mode. Pass the verdict Dropped for the enforcing
 // policies, or Audited for those in audit mode.
 func (f *Feature) egress(c *Container, verdict Verdict) (names []string) {
+	if c.isConfined && verdict == Dropped {
+		names = append(names, cnm.AllowListName)
+	}
 	for _, m := range c.memberships {
 		n := f.Core.View().Network(m.networkID)
 		if n == nil {

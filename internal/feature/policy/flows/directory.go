@@ -35,7 +35,6 @@ type directory struct {
 // resident is a container of this host.
 type resident struct {
 	*Container
-	sandboxID string
 	links     []string
 	addresses []netip.Addr
 	names     *names
@@ -109,7 +108,7 @@ func (d *directory) forget(r *resident) {
 }
 
 func (d *directory) add(v *cnm.View, sb *cnm.Sandbox, resolved *names) {
-	r := &resident{Container: containerOf(v, sb), sandboxID: sb.ID, names: resolved}
+	r := &resident{Container: containerOf(v, sb), names: resolved}
 	r.Node, d.residents[sb.ID] = d.f.Node, r
 	if len(r.memberships) == 0 {
 		return

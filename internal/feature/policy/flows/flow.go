@@ -59,6 +59,20 @@ type End struct {
 	Names []string
 }
 
+// IsDenied reports whether policies have stopped the flow.
+func (f *Flow) IsDenied() bool { return f.Verdict == Dropped }
+
+// Name returns the name of the container at this end, or else the DNS name that led to it, or "".
+func (e End) Name() string {
+	switch {
+	case e.Container != nil:
+		return e.Container.Name
+	case len(e.Names) > 0:
+		return e.Names[0]
+	}
+	return ""
+}
+
 // Container describes a container on any host, as it was when a flow was observed.
 type Container struct {
 	// Node is the ID of the container's host; ID and Name identify the container.
@@ -66,6 +80,9 @@ type Container struct {
 	// shared is true if the container is on a cluster network.
 	shared      bool
 	memberships []membership
+	// sandboxID is empty for a container of another host. isConfined is true if the sandbox has an allow-list.
+	sandboxID  string
+	isConfined bool
 }
 
 // membership is a container's endpoint in a network.
@@ -82,6 +99,7 @@ const shortID = 12
 func containerOf(v *cnm.View, sb *cnm.Sandbox) *Container {
 	members := v.Members(sb.ID)
 	c := &Container{ID: sb.ContainerID, Name: cmp.Or(cnm.RuntimeName(sb, members), cnm.ShortenID(sb.ContainerID))}
+	c.sandboxID, c.isConfined = sb.ID, sb.AllowList != nil
 	var gateways []membership
 	for _, ep := range members {
 		n := v.Network(ep.NetworkID)

@@ -1,7 +1,7 @@
 // Package flows is the feature that records where containers connect and what policies drop.
 //
 // Policy rules always log their drops, so the kernel's packet log is read whenever a network has policies. Allowed
-// connections are logged only for containers that a [Recording] selects; their bridge ports get a firewall rule
+// connections are logged only for containers that have an allow-list, or that a [Recording] selects; their bridge ports get a firewall rule
 // (netstate.Trace) that logs new connections. Without policies or recordings, the feature is idle.
 package flows
 
@@ -41,6 +41,10 @@ const kind = "flow recording"
 type Feature struct {
 	Options
 	enabled atomic.Bool
+	// canTrace reports whether the kernel can log allowed connections. hasLists is set once a container has an allow-list, and
+	// readsForLists once the packet log is read for that reason.
+	canTrace                func() bool
+	hasLists, readsForLists atomic.Bool
 	// recordings holds the active recordings. The slice is copied on write.
 	recordings atomic.Pointer[[]Recording]
 	// applied maps each sandbox ID to the recordings for which its connection-logging firewall rules were installed. An
@@ -79,6 +83,8 @@ type denial struct {
 // New returns the feature. It does not read the kernel's packet log until Enable is called.
 func New(options Options) *Feature {
 	f := &Feature{Options: options, denied: make(map[denial]uint64)}
+	f.canTrace = sync.OnceValue(func() bool { return f.Log.CanTrace(context.Background()) == nil })
+	f.table.hasEnded = f.hasEnded
 	f.recordings.Store(new([]Recording))
 	f.Core.Queue.Handle(kind, f.apply)
 	return f
@@ -109,7 +115,7 @@ func (f *Feature) setApplied(sandboxID string, recordings []Recording) {
 // outdated reports whether a sandbox has connection-logging rules that the current recordings do not require, or lacks
 // rules that they do.
 func (f *Feature) outdated(v *cnm.View, sandboxID string, current []Recording) bool {
-	return selects(f.appliedTo(sandboxID), v, sandboxID) != selects(current, v, sandboxID)
+	return f.isTraced(f.appliedTo(sandboxID), v, sandboxID) != f.isTraced(current, v, sandboxID)
 }
 
 // Reserve applies the active recordings to the change's sandboxes, so that a container that starts during a recording
@@ -133,11 +139,8 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 
 // Parts returns the firewall rules that log new connections on the bridge ports of recorded containers.
 func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, err error) {
-	if !f.enabled.Load() {
-		return nil, nil
-	}
 	for _, id := range c.SandboxIDs() {
-		if !selects(f.appliedTo(id), v, id) {
+		if !f.isTraced(f.appliedTo(id), v, id) {
 			continue
 		}
 		sb := v.Sandbox(id)
@@ -179,6 +182,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	if !f.enabled.Load() {
 		return
 	}
+	f.followConfined(v, c)
 	ids, current := c.SandboxIDs(), f.current()
 	due := slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool { return hasPolicies(p.Was) != hasPolicies(p.Is) })
 	for _, id := range ids {
@@ -210,7 +214,12 @@ func hasPolicies(n *cnm.Network) bool { return n != nil && len(n.Policies) > 0 }
 // select.
 func (f *Feature) apply(ctx context.Context, _ string) error {
 	v, current := f.Core.View(), f.current()
-	err := f.setReading(ctx, len(current) > 0 || slices.ContainsFunc(v.Networks(), hasPolicies))
+	hasLists := f.hasLists.Load() || slices.ContainsFunc(v.Sandboxes(), func(sb *cnm.Sandbox) bool { return sb.AllowList != nil })
+	err := f.setReading(ctx, hasLists || len(current) > 0 || slices.ContainsFunc(v.Networks(), hasPolicies))
+	if hasLists {
+		f.hasLists.Store(true)
+		f.readsForLists.Store(true)
+	}
 	if outdated := slices.DeleteFunc(v.Sandboxes(), func(sb *cnm.Sandbox) bool { return !f.outdated(v, sb.ID, current) }); len(outdated) > 0 {
 		err = errors.Join(err, f.Core.RepairSome(ctx, &core.Repair{}, nil, outdated))
 	}

@@ -22,7 +22,7 @@ func (f *Feature) Recording() bool { return len(f.current()) > 0 }
 
 // Records reports whether a flow recording covers the sandbox. It implements egress.Observer.
 func (f *Feature) Records(sandboxID string) bool {
-	return selects(f.appliedTo(sandboxID), f.Core.View(), sandboxID)
+	return f.isTraced(f.appliedTo(sandboxID), f.Core.View(), sandboxID)
 }
 
 // Observe implements egress.Observer. It remembers the addresses in a DNS answer, so that later flows to those

@@ -30,6 +30,8 @@ type table struct {
 	sequence uint64
 	// evicted counts the connections in flows that were evicted to make room.
 	evicted uint64
+	// hasEnded, if not nil, selects the flows that are evicted first when the table is full.
+	hasEnded func(*Flow) bool
 }
 
 type entry struct {
@@ -47,6 +49,8 @@ type key struct {
 	port       uint16
 	recordType string
 	verdict    Verdict
+	// job is the sandbox ID of a sender with an allow-list. It keeps apart jobs that get the same container ID in turn.
+	job string
 }
 
 // endKey identifies one end of a flow: a container in a network, a DNS name, or an address.
@@ -73,7 +77,10 @@ func (t *table) add(owner string, f Flow, now time.Time) *entry {
 	if t.entries == nil {
 		t.entries, t.byOwner, t.sequence = make(map[key]*entry), make(map[string]*list.List), uint64(now.UnixMicro())
 	}
-	k := key{f.From.key(), f.To.key(), f.Protocol, f.Port, f.RecordType, f.Verdict}
+	k := key{f.From.key(), f.To.key(), f.Protocol, f.Port, f.RecordType, f.Verdict, ""}
+	if c := f.From.Container; c != nil && c.isConfined {
+		k.job = c.sandboxID
+	}
 	e := t.entries[k]
 	if e == nil {
 		t.makeRoom(owner)
@@ -124,12 +131,18 @@ func (t *table) describe(was, is *Container, policies func(*Container, Verdict) 
 }
 
 // makeRoom evicts the sender's oldest flow if that sender has reached its limit. Otherwise, if the table is full, it
-// evicts from the sender with the most flows.
+// evicts the oldest flow of a job that has ended, or else from the sender with the most flows.
 func (t *table) makeRoom(owner string) {
 	from := t.byOwner[owner]
 	if from == nil || from.Len() < maxOfOne {
 		if t.all.Len() < maxFlows {
 			return
+		}
+		for at := t.all.Front(); at != nil && t.hasEnded != nil; at = at.Next() {
+			if e := at.Value.(*entry); t.hasEnded(&e.Flow) {
+				t.remove(e)
+				return
+			}
 		}
 		for _, other := range t.byOwner {
 			if from == nil || other.Len() > from.Len() {
