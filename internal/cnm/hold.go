@@ -12,13 +12,19 @@ const (
 	// LongestHold is the longest time for which a hold can be begun or renewed. A host ignores a hold that ends later, so that a
 	// wrong clock cannot block a port for long.
 	LongestHold = time.Minute
+	// LongestHealthWait is how long a hold waits for the health check of a successor that listens. The check may itself need a
+	// connection that the hold blocks.
+	LongestHealthWait = 30 * time.Second
 	// MaxHeldPorts limits the ports of one hold, and maxHolds the holds of one network, since all hosts store them.
 	MaxHeldPorts = 64
 	maxHolds     = 500
 )
 
+// LabelHoldUntilHealthy is a label of a Docker container. If the container is a successor, its holds wait for its health check.
+const LabelHoldUntilHealthy = "dnet-compose.hold-until-healthy"
+
 // Hold makes new TCP connections wait while a container is replaced. Their SYNs are dropped, so the clients send them again
-// until a successor listens. A hold only ever drops packets, and gives nobody a right.
+// until a successor is ready. A hold only ever drops packets, and gives nobody a right.
 type Hold struct {
 	Project string `json:"project"`
 	// Container is the name of the container that is being replaced, for messages.
@@ -130,7 +136,12 @@ func AwaitsSuccessor(v *View, networkID string, h Hold) bool {
 			return false
 		}
 
-		isStarting := sb.Namespace.Kind == Handover && sb.Runtime.ID == ""
-		return !isStarting && !sb.Runtime.NotListening && !sb.Runtime.Exited
+		return !sb.MayAwaitHealth() && !sb.Runtime.NotListening && !sb.Runtime.Exited
 	})
+}
+
+// MayAwaitHealth reports whether a successor must get no connections yet, even on a port on which it listens. That is also so until
+// Docker has described the container, since only then is its health check known.
+func (s *Sandbox) MayAwaitHealth() bool {
+	return s.Runtime.AwaitsHealth || (s.Namespace.Kind == Handover && s.Runtime.ID == "")
 }

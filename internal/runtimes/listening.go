@@ -60,7 +60,7 @@ func listens(ctx context.Context, sb *cnm.Sandbox, ports []cnm.PortBinding) (onA
 }
 
 // checkListening sets d.NotListening if the container has not opened its port yet, and is a service backend without a health check,
-// or a successor for which connections wait. It acts only on a container's first inspection.
+// or a successor for which connections wait. It also sets d.AwaitsHealth. It acts only on a container's first inspection.
 func (f *follower) checkListening(ctx context.Context, sb *cnm.Sandbox, c container, d *description) {
 	inspectedBefore := sb.Runtime.ID != ""
 	hasHealthCheck := c.State.Health.Status != ""
@@ -70,6 +70,8 @@ func (f *follower) checkListening(ctx context.Context, sb *cnm.Sandbox, c contai
 	if inspectedBefore || (hasHealthCheck && !isSuccessor) {
 		return
 	}
+
+	d.AwaitsHealth = hasHealthCheck && d.Health != "" && c.Config.Labels[cnm.LabelHoldUntilHealthy] != ""
 
 	// The aliases that Docker has just reported are not in the endpoint's record yet.
 	isBackend := func(ep *cnm.Endpoint) bool {
@@ -96,7 +98,8 @@ func needsTranslations(ctx context.Context, sb *cnm.Sandbox, e exposure) bool {
 	return err == nil && len(e.translations(sockets, nil)) > 0
 }
 
-// awaitListener clears a sandbox's Runtime.NotListening in the background, once its container listens.
+// awaitListener clears a sandbox's Runtime.NotListening in the background, once its container listens. It then limits the wait for
+// its health check.
 func (f *follower) awaitListener(ctx context.Context, id string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -106,10 +109,25 @@ func (f *follower) awaitListener(ctx context.Context, id string) {
 	f.awaitsListener[id] = true
 	f.group.Go(func() {
 		f.pollListener(ctx, id)
+		f.limitHealthWait(ctx, id)
+
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		delete(f.awaitsListener, id)
 	})
+}
+
+// limitHealthWait clears a sandbox's Runtime.AwaitsHealth after cnm.LongestHealthWait, unless its health check has passed by then.
+func (f *follower) limitHealthWait(ctx context.Context, id string) {
+	for pause := cnm.LongestHealthWait; ; pause = time.Second {
+		sb := f.Engine.View().Sandbox(id)
+		if sb == nil || !sb.Runtime.AwaitsHealth || backoff.Sleep(ctx, pause) != nil {
+			return
+		}
+
+		// After a failure, the loop tries again.
+		_ = f.Engine.EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.AwaitsHealth = false })
+	}
 }
 
 // pollListener polls a container's sockets, and clears its Runtime.NotListening once it listens on a published port, or

@@ -94,6 +94,25 @@ func TestConnectionsWaitForASuccessor(t *testing.T) {
 	})
 }
 
+func TestHoldWaitsForAHealthCheck(t *testing.T) {
+	runHolding(t, func(s *holdSite) {
+		old := s.deploy(s.here, "web")
+		s.beginHold(old)
+		stop(s.Cluster, old)
+		successor := s.here.MustAttach(s.shop, s.replica("shop-web"))
+
+		for _, suffix := range []string{" closed", ""} {
+			must(s.Cluster, s.here.EditContainer(s.T.Context(), successor.Sandbox, func(sb *engine.Sandbox, _ []*engine.Endpoint) {
+				sb.Runtime.AwaitsHealth = suffix != ""
+			}))
+			s.Advance(time.Second)
+
+			s.wantHeld("with a successor that listens", s.here, successor.Sandbox.Namespace.Path, "80"+suffix)
+			s.wantHeld("with a successor that listens", s.here, "", "8080"+suffix)
+		}
+	})
+}
+
 func TestHoldExpires(t *testing.T) {
 	runHolding(t, func(s *holdSite) {
 		old := s.deploy(s.here, "web")

@@ -20,7 +20,7 @@ func (w *walk) checkHolds(v *cnm.View) bool {
 		for _, h := range cnm.HoldsIn(v, networkID) {
 			if w.waitsFor(v, networkID, h) {
 				w.trace.drop(fmt.Sprintf("container %q", h.Container),
-					"it is being replaced, and a hold makes new connections wait: their SYNs are dropped until its successor listens",
+					"it is being replaced, and a hold makes new connections wait: their SYNs are dropped until its successor is ready",
 					fmt.Sprintf("wait for the command that updates project %s; if that has ended, the hold expires in %s",
 						h.Project, time.Until(h.Until).Round(time.Second)))
 				return false

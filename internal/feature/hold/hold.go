@@ -146,20 +146,22 @@ func describe(v *cnm.View, id string) (_ core.Kept, isNeeded bool) {
 }
 
 // describeContainer returns a container's table. A container that is being replaced accepts no new connection, so that the open
-// ones can drain. A successor accepts them on each port from the moment at which it listens there.
+// ones can drain. A successor accepts them on each port as soon as it listens there, unless the hold waits for its health check.
 func describeContainer(v *cnm.View, sandboxID string) (out netstate.Holds) {
+	sb := v.Sandbox(sandboxID)
+
 	for _, ep := range v.Members(sandboxID) {
-		for _, h := range cnm.HoldsIn(v, ep.NetworkID).Concerning(ep, v.Sandbox(sandboxID)) {
+		for _, h := range cnm.HoldsIn(v, ep.NetworkID).Concerning(ep, sb) {
 			for _, port := range h.Ports {
 				address := netip.AddrPortFrom(netip.IPv4Unspecified(), port)
-				out.Ports = append(out.Ports, netstate.HeldPort{Address: address, Closed: h.EndpointID == ep.ID, Until: h.Until})
+				out.Ports = append(out.Ports, netstate.HeldPort{Address: address, Closed: h.EndpointID == ep.ID || sb.MayAwaitHealth(), Until: h.Until})
 			}
 		}
 	}
 	return out
 }
 
-// describeHost returns the table of the host's published ports. They are closed until a successor listens, since a proxy would
+// describeHost returns the table of the host's published ports. They are closed until a successor is ready, since a proxy would
 // accept the connections, and a firewall would reject those that DNAT does not forward.
 func describeHost(v *cnm.View) (out netstate.Holds) {
 	for _, n := range v.Networks() {
