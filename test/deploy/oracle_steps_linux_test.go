@@ -30,7 +30,7 @@ func TestDifferencesAreDocumented(t *testing.T) {
 	}{
 		{detached, "stays in the foreground", "returns when the deployment is done; `--follow` then shows the logs"},
 		{waitsForAll, "fails `up` only with `--wait`, or if another service requires it", "fails `up`, `start` and `restart`, unless you pass `--wait=false`"},
-		{keepsOld, "leaves the changed services that wait for it stopped", "leaves their old version running"},
+		{keepsOld, "leaves the changed services that wait for it stopped", "leaves their old version running, unless it has changed data that they share"},
 		{appliesFiles, "is ignored by `up`", "makes `up` recreate the container"},
 		{scalesByHost, "counts all containers of a service", "counts those on each of its hosts"},
 		{namesHosts, "are those of the containers", "have the host too: as a column in `ps`, as a prefix in `logs`, and otherwise as `NAME@HOST` for replicas"},

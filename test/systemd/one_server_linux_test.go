@@ -24,8 +24,8 @@ const busyPause = 100 * time.Millisecond
 const holdLimit = time.Minute
 
 // TestApplicationOnOneServer follows the guides on a laptop without root, for a server that has only Docker, sshd and a
-// sudo login. Clients add notes and uploads from the first deployment on. No request may fail, except for those to a
-// crashing server without start-first. Nothing that the application has acknowledged may be lost.
+// sudo login. Clients add notes and uploads from the first deployment on. No request may fail, and nothing
+// that the application has acknowledged may be lost.
 func TestApplicationOnOneServer(t *testing.T) {
 	r := newOneServerReader(t)
 	own, server := r.laptops["client"], r.hosts[0]
@@ -43,19 +43,11 @@ func TestApplicationOnOneServer(t *testing.T) {
 	})
 	stage(t, "bad release", func(t *testing.T) {
 		r.expectHolds(t)
-		r.releaseBadVersion(t, func() {
-			// gunicorn listens before it loads the application, and takes the waiting requests with it.
-			r.notes.awaitSuccess(t)
-			for _, err := range r.notes.takeFailures() {
-				if !strings.HasSuffix(err.Error(), "502 Bad Gateway") {
-					t.Errorf("got %v, want only the proxy's 502", err)
-				}
-			}
-		})
+		r.releaseBadVersion(t)
 	})
 	stage(t, "bad release with start-first", func(t *testing.T) {
 		r.runInExample(t, "echo 'service web: start-first' >>compose.hosts; dnet compose up")
-		r.releaseBadVersion(t, func() {})
+		r.releaseBadVersion(t)
 		r.runInExample(t, "git restore compose.hosts; dnet compose up")
 		r.requireNoFailure(t)
 	})
@@ -151,8 +143,8 @@ func (r *oneServerReader) requireNoFailure(t *testing.T) {
 	}
 }
 
-// releaseBadVersion follows the guide on a failed release. It calls afterRollback before it checks that no request has failed.
-func (r *oneServerReader) releaseBadVersion(t *testing.T, afterRollback func()) {
+// releaseBadVersion follows the guide on a failed release, and checks that no request has failed.
+func (r *oneServerReader) releaseBadVersion(t *testing.T) {
 	server := r.hosts[0]
 	describeWeb := "docker inspect --format '{{.Image}} {{.State.Health.Status}}' " + findContainers("web")
 	before := server.Run(t, describeWeb)
@@ -161,7 +153,6 @@ func (r *oneServerReader) releaseBadVersion(t *testing.T, afterRollback func()) 
 		r.do(t, step)
 		if strings.Contains(step.Text, "# fails") {
 			server.requireOutput(t, describeWeb, before)
-			afterRollback()
 		}
 	}
 	r.requireNoFailure(t)

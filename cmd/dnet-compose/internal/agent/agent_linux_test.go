@@ -143,7 +143,7 @@ func TestBlobs(t *testing.T) {
 
 func TestMissingRoute(t *testing.T) {
 	c, _ := connect(t, "")
-	if _, err := call[bool](t.Context(), c, "/later", true, nil); !errors.Is(err, ErrOldAgent) {
+	if _, err := call[bool](t.Context(), c, "/later", true, nil); err == nil || !strings.Contains(err.Error(), "404") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -26,9 +26,6 @@ const (
 // ErrNoAgent means that a login has ended without starting an agent.
 var ErrNoAgent = errors.New("the login has ended")
 
-// ErrOldAgent means that a host's agent is of an earlier release, which lacks a route.
-var ErrOldAgent = errors.New("its release of dnet is too old for this; upgrade it")
-
 // Client is the agent of another host.
 type Client struct{ conn *http.ClientConn }
 
@@ -78,8 +75,7 @@ func (c *Client) post(ctx context.Context, path string, body io.Reader) (io.Read
 	return reply.Body, nil
 }
 
-// roundTrip posts a body to a route of the agent. It turns any status but 200 into an error: ErrOldAgent if the route
-// is unknown, or else the error that the agent has sent.
+// roundTrip posts a body to a route of the agent. It turns any status but 200 into the error that the agent has sent.
 func (c *Client) roundTrip(ctx context.Context, path string, body io.Reader) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://agent"+path, body)
 	if err != nil {
@@ -99,9 +95,6 @@ func (c *Client) roundTrip(ctx context.Context, path string, body io.Reader) (*h
 	}
 	defer reply.Body.Close() //nolint:errcheck // read only
 
-	if reply.StatusCode == http.StatusNotFound {
-		return nil, ErrOldAgent
-	}
 	report := &httpapi.Error{Message: reply.Status}
 	_ = gob.NewDecoder(io.LimitReader(reply.Body, maxPreamble)).Decode(report) // without a message, the status must do
 	return nil, report

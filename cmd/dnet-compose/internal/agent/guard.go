@@ -152,7 +152,7 @@ func ServeGuard(ctx context.Context, input io.Reader) {
 	docker := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return local.dialSocket(ctx, socket) }}
 	defer docker.CloseIdleConnections()
 
-	Resume(ctx, docker, guarded, func(act func()) bool { return actUnlessLocked(ctx, project, act) })
+	Resume(ctx, docker, local, guarded, func(act func()) bool { return actUnlessLocked(ctx, project, act) })
 }
 
 // actUnlessLocked calls act and returns true, unless another command has a project's lock. One that begins meanwhile waits for

@@ -27,10 +27,10 @@ const (
 
 // Guarded is a container that a command is about to stop.
 type Guarded struct {
-	// Socket is that of its Docker, or empty for the usual one.
+	// Socket is the path of Docker's socket, or empty for the default.
 	Socket  string
 	Project string
-	// ID identifies the container, and Replica has the labels that it shares with its successor.
+	// ID identifies the container, and Replica holds the labels that it shares with its successor.
 	ID      string
 	Replica map[string]string
 	// Name is its regular name. Policy is the restart policy that the command has suspended, if its Name is not empty.
@@ -41,6 +41,10 @@ type Guarded struct {
 	HasExited   bool
 	StartedAt   time.Time
 	StopTimeout time.Duration
+
+	// Until is set if the container stops before a job, and says when it may start again. HasExited is then set too, so that
+	// the guard of 0.11.0, which does not know this field, leaves the container stopped.
+	Until *JobGuard
 }
 
 // RestartPolicy is a container's restart policy, as in docker inspect.
@@ -53,8 +57,8 @@ type RestartPolicy struct {
 type replica struct {
 	ID, Name string
 	State    struct {
-		Status    string
-		StartedAt time.Time
+		Status                string
+		StartedAt, FinishedAt time.Time
 	}
 }
 
@@ -62,34 +66,49 @@ func (c replica) isRunning() bool {
 	return slices.Contains([]string{"running", "paused", "restarting"}, c.State.Status)
 }
 
-// Resume waits until some containers have stopped, and starts each of them or its successor. It changes containers only inside
-// exclusively, and gives up when that returns false, because another command has taken over.
-func Resume(ctx context.Context, docker http.RoundTripper, guarded []Guarded, exclusively func(act func()) bool) {
+// Resume waits until some containers have stopped, and starts each of them or its successor. It changes containers only in a
+// function that it passes to exclusively. It gives up when that returns false, which means that another command has taken over.
+func Resume(ctx context.Context, docker http.RoundTripper, writes Writes, guarded []Guarded, exclusively func(act func()) bool) {
 	began := time.Now()
 
 	resumeStopped := func() {
 		guarded = slices.DeleteFunc(guarded, func(g Guarded) bool {
-			isDone, err := g.resume(ctx, docker)
-			return (isDone && err == nil) || time.Since(began) > g.StopTimeout+killTime
+			if g.Until != nil && time.Since(began) < jobStartTime {
+				return false
+			}
+
+			isDone, err := g.resume(ctx, docker, writes)
+			isOverdue := time.Since(began) > g.StopTimeout+killTime && !errors.Is(err, errJobRuns)
+
+			return (isDone && err == nil) || isOverdue
 		})
 	}
 
 	for len(guarded) > 0 {
-		if backoff.Sleep(ctx, resumePause) != nil || !exclusively(resumeStopped) {
+		pause := min(max(resumePause, time.Since(began)/50), time.Second) // a job may take hours
+		if backoff.Sleep(ctx, pause) != nil || !exclusively(resumeStopped) {
 			return
 		}
 	}
 }
 
 // resume starts the container or its successor, unless one of them runs. isDone is false if the container may yet stop.
-func (g Guarded) resume(ctx context.Context, docker http.RoundTripper) (isDone bool, _ error) {
-	containers, err := g.inspectReplica(ctx, docker)
+func (g Guarded) resume(ctx context.Context, docker http.RoundTripper, writes Writes) (isDone bool, _ error) {
+	containers, err := inspectLabelled(ctx, docker, g.Project, g.Replica)
 	if err != nil {
 		return false, err
 	}
 
 	if i := slices.IndexFunc(containers, replica.isRunning); i >= 0 {
 		return containers[i].ID != g.ID || !containers[i].State.StartedAt.Equal(g.StartedAt), nil
+	}
+
+	if i := slices.IndexFunc(containers, func(c replica) bool { return c.ID == g.ID }); i >= 0 && g.Until != nil {
+		err := g.Until.Check(ctx, docker, writes, g.Project, containers[i].State.FinishedAt)
+		if errors.Is(err, errJobRuns) {
+			return false, err
+		}
+		g.HasExited = err != nil
 	}
 
 	chosen, isFound := g.choose(containers)
@@ -99,7 +118,7 @@ func (g Guarded) resume(ctx context.Context, docker http.RoundTripper) (isDone b
 
 	path := "/containers/" + url.PathEscape(chosen.ID)
 	if chosen.ID == g.ID && g.Policy.Name != "" {
-		body, _ := json.Marshal(map[string]RestartPolicy{"RestartPolicy": g.Policy}) // it has only a string and a number
+		body, _ := json.Marshal(map[string]RestartPolicy{"RestartPolicy": g.Policy}) // a string and a number always encode
 		if _, err := askDocker(ctx, docker, http.MethodPost, path+"/update", body); err != nil {
 			return false, err
 		}
@@ -116,7 +135,7 @@ func (g Guarded) resume(ctx context.Context, docker http.RoundTripper) (isDone b
 }
 
 // choose returns the container of a stopped replica that is to run. A successor that has run may have converted the data, so
-// it comes before the guarded container. That comes before a successor that has never run.
+// it is preferred. The guarded container is next, and a successor that has never run is last.
 func (g Guarded) choose(containers []replica) (_ replica, isFound bool) {
 	for _, matches := range []func(replica) bool{
 		func(c replica) bool { return c.ID != g.ID && c.State.StartedAt.After(g.StartedAt) },
@@ -131,9 +150,9 @@ func (g Guarded) choose(containers []replica) (_ replica, isFound bool) {
 	return replica{}, false
 }
 
-// inspectReplica returns the containers that have the guarded container's place in its service.
-func (g Guarded) inspectReplica(ctx context.Context, docker http.RoundTripper) (containers []replica, _ error) {
-	filters, _ := json.Marshal(map[string][]string{"label": {"com.docker.compose.project=" + g.Project}}) // it has only strings
+// inspectLabelled returns the containers of a project that have some labels.
+func inspectLabelled(ctx context.Context, docker http.RoundTripper, project string, labels map[string]string) (containers []replica, _ error) {
+	filters, _ := json.Marshal(map[string][]string{"label": {"com.docker.compose.project=" + project}}) // strings always encode
 
 	listed, err := getFromDocker[[]struct {
 		ID     string
@@ -144,7 +163,7 @@ func (g Guarded) inspectReplica(ctx context.Context, docker http.RoundTripper) (
 	}
 
 	for _, entry := range listed {
-		if !hasLabels(entry.Labels, g.Replica) {
+		if !hasLabels(entry.Labels, labels) {
 			continue
 		}
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -15,10 +16,11 @@ type WriteQuery struct {
 	Since time.Time
 }
 
-// FindWritten returns a regular file below the paths whose inode has changed since the time, or "" if there is none.
+// FindWritten returns a regular file below the paths whose inode has changed since the time, or a directory that was renamed since.
+// It returns "" if there is none.
 //
-// Directories and PID files do not count, because a database that only fails to start changes both. A new file counts, since
-// SQLite may have migrated in nothing but its write-ahead log.
+// PID files and other changes of directories do not count, because a database that only fails to start causes both. A new file
+// counts, because a migration of SQLite may exist only in its write-ahead log.
 func FindWritten(ctx context.Context, q WriteQuery) (string, error) {
 	for _, path := range q.Paths {
 		root, err := filepath.EvalSymlinks(path)
@@ -39,6 +41,10 @@ func FindWritten(ctx context.Context, q WriteQuery) (string, error) {
 
 func findWrittenBelow(ctx context.Context, root string, since time.Time) (written string, _ error) {
 	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.IsDir() && path != root && isRenamedSince(path, since) {
+			written = path
+			return fs.SkipAll
+		}
 		if err != nil || !entry.Type().IsRegular() || strings.HasSuffix(path, ".pid") {
 			return errors.Join(err, ctx.Err())
 		}
@@ -53,6 +59,18 @@ func findWrittenBelow(ctx context.Context, root string, since time.Time) (writte
 	})
 
 	return written, err
+}
+
+// isRenamedSince reports whether a directory was renamed. That changes its ctime and its parent's mtime, but not its own mtime.
+func isRenamedSince(path string, since time.Time) bool {
+	info, err := os.Lstat(path)
+	if err != nil || !isChangedSince(readChangeTime(info), since) || isChangedSince(info.ModTime(), since) {
+		return false
+	}
+
+	parent, err := os.Lstat(filepath.Dir(path))
+
+	return err == nil && isChangedSince(parent.ModTime(), since)
 }
 
 func isChangedSince(changed, since time.Time) bool {

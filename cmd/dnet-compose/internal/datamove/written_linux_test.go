@@ -11,6 +11,8 @@ func TestFindWritten(t *testing.T) {
 	write := func(path string) error { return os.WriteFile(path, []byte("rows"), 0o600) }
 	backdate := func(path string) error { return os.Chtimes(path, time.Time{}, time.Unix(1, 0)) }
 	makeDirectory := func(path string) error { return os.Mkdir(path, 0o700) }
+	rename := func(path string) error { return os.Rename(filepath.Join(filepath.Dir(path), "base"), path) }
+	restrict := func(path string) error { return os.Chmod(path, 0o700) }
 
 	for _, test := range []struct {
 		name   string
@@ -22,6 +24,8 @@ func TestFindWritten(t *testing.T) {
 		{"base/db-wal", write, true},
 		{"postmaster.pid", write, false},
 		{"base/tmp", makeDirectory, false},
+		{"base-2", rename, true},
+		{"base", restrict, false},
 	} {
 		data, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
 		old, changed := filepath.Join(data, "base/db"), filepath.Join(data, test.name)

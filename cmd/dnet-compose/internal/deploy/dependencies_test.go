@@ -107,7 +107,7 @@ func TestRestartFollowsADependency(t *testing.T) {
 
 	for lines, want := range map[string]string{
 		"host1 db;host2 web": "host1 stops db; host1 starts db; host2 stops web",
-		"host1 db web":       "host1 stops db; host1 stops web; host1 starts db; host1 starts web",
+		"host1 db web":       "host1 stops db; host1 starts db; host1 stops web",
 		"host1 db;host2 web;service web: start-first": "host1 stops db; host1 starts db; host2 starts web; host2 stops web",
 	} {
 		withSite(t, func(s *fakeSite) {

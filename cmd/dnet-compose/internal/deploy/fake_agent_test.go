@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -100,6 +101,15 @@ func (a *fakeAgent) ListListeningPorts(ctx context.Context, pid int) (ports []ag
 	})
 
 	return ports, err
+}
+
+func (a *fakeAgent) IgnoresSignal(ctx context.Context, q agent.SignalQuery) (isIgnored bool, _ error) {
+	err := a.site.step(ctx, false, func() error {
+		isIgnored = slices.ContainsFunc(a.host.containers, func(c *fakeContainer) bool { return c.pid() == q.PID && c.image == ignoresSignals })
+		return nil
+	})
+
+	return isIgnored, err
 }
 
 func (a *fakeAgent) Scan(_ context.Context, q mounted.Query) (mounted.Report, error) {

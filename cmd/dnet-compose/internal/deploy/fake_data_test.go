@@ -193,6 +193,11 @@ func (a *fakeAgent) FindWritten(ctx context.Context, q datamove.WriteQuery) (wri
 			if !a.host.volumeAt(path).written.Before(q.Since) {
 				written = path + "/db"
 			}
+			for file, at := range a.host.edited {
+				if strings.HasPrefix(file, path+"/") && !at.Before(q.Since) {
+					written = file
+				}
+			}
 		}
 		return nil
 	})

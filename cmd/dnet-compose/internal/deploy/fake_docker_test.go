@@ -41,6 +41,12 @@ const (
 	migrates, savesAtExit = "migrates", "saves at exit"
 	// listensElsewhere listens on port 9090 instead of 80.
 	listensElsewhere = "listens elsewhere"
+	// ignoresSignals has no handler for its stop signal.
+	ignoresSignals = "ignores signals"
+	// migratesSlowly listens after 40 s, and is unhealthy until its probe at 60 s. migratesForever never listens.
+	migratesSlowly, migratesForever = "migrates slowly", "migrates forever"
+	// convertsAndFails writes to its volumes, and exits with 1 after a second. slowJob exits with 1 after a minute.
+	convertsAndFails, slowJob = "converts and fails", "slow job"
 	// slow listens after 10 s, and deaf never does.
 	slow, deaf = "slow", "deaf"
 )
@@ -69,6 +75,8 @@ type fakeHost struct {
 	lockedBy   *fakeAgent
 	// marks has the marks of its paths.
 	marks map[string]*datamove.Mark
+	// edited has the time at which a test last wrote each of its files.
+	edited map[string]time.Time
 }
 
 type fakeVolume struct {
@@ -95,8 +103,8 @@ type fakeContainer struct {
 	stopTime time.Duration
 	exited   chan struct{}
 	// started is zero unless it is running. sick is set by tests.
-	started time.Time
-	sick    bool
+	started, finished time.Time
+	sick              bool
 	// isDetached is true if the daemon lacks its endpoint, until it starts again.
 	isDetached bool
 	// marked is when it was withdrawn, and markEnd when that lapses.
@@ -109,8 +117,8 @@ func (c *fakeContainer) state() (state survey.State, restarts int) {
 	state = survey.State{Status: "running", StartedAt: c.started, Pid: c.pid()}
 	switch {
 	case c.started.IsZero():
-		return survey.State{Status: c.State}, 0
-	case c.image == exitsWithError && age >= time.Second:
+		return survey.State{Status: c.State, FinishedAt: c.finished}, 0
+	case (c.image == exitsWithError || c.image == convertsAndFails) && age >= time.Second, c.image == slowJob && age >= time.Minute:
 		state = survey.State{Status: "exited", StartedAt: c.started, ExitCode: 1}
 	case c.image == completes && age >= time.Second:
 		state.Status = "exited"
@@ -138,6 +146,8 @@ func (c *fakeContainer) state() (state survey.State, restarts int) {
 	case !c.hasCheck:
 	case age < time.Second:
 		state.Health.Status = "starting"
+	case c.image == migratesForever, c.image == migratesSlowly && age < time.Minute:
+		state.Health.Status = "unhealthy"
 	case c.image == story.Bad || c.image == migrates || c.image == savesAtExit || c.secret == story.Bad || c.sick:
 		state.Health.Status = "unhealthy"
 	default:
@@ -186,8 +196,8 @@ func (c *fakeContainer) readLastLine(args []string) string {
 }
 
 func (c *fakeContainer) listens() bool {
-	isServer := !slices.Contains([]string{deaf, completes, exitsWithError, crashesAfterGreeting}, c.image)
-	bootTimes := map[string]time.Duration{slow: 10 * time.Second, losesItsWorker: 8 * time.Second, awaitsDatabase: 11 * time.Second}
+	isServer := !slices.Contains([]string{deaf, completes, exitsWithError, crashesAfterGreeting, migratesForever}, c.image)
+	bootTimes := map[string]time.Duration{slow: 10 * time.Second, losesItsWorker: 8 * time.Second, awaitsDatabase: 11 * time.Second, migratesSlowly: 40 * time.Second}
 
 	return isServer && time.Since(c.started) >= bootTimes[c.image]
 }
@@ -233,12 +243,13 @@ func (h *fakeHost) start(c *fakeContainer) {
 		}
 	}
 	h.writeVolumes(c, migrates)
+	h.writeVolumes(c, convertsAndFails)
 	h.addEvent(c, true)
 }
 
 func (h *fakeHost) stop(c *fakeContainer) {
 	if !c.started.IsZero() {
-		c.started, c.State = time.Time{}, "exited"
+		c.started, c.finished, c.State = time.Time{}, time.Now(), "exited"
 		c.releaseMounts()
 		h.writeVolumes(c, savesAtExit)
 		h.addEvent(c, false)
@@ -339,6 +350,9 @@ func (s *fakeSite) serveContainer(h *fakeHost, r *http.Request, path string) (st
 		d.Config.Image = c.Image
 		d.Config.ExposedPorts = s.clients.exposedPorts
 		d.HostConfig.RestartPolicy = c.policy
+		if c.stopTime > 0 {
+			d.Config.StopTimeout = new(int(c.stopTime.Seconds()))
+		}
 		return 200, d
 	case "POST stop", "POST restart":
 		if serves := c.exited == nil && !c.isDetached; serves && s.hasOtherReady(c) && (s.isReady(c) || s.mayBeInUse(c)) {

@@ -47,7 +47,7 @@ func (a *fakeAgent) RoundTrip(r *http.Request) (*http.Response, error) {
 // runGuards lets the guards of the last command do their work.
 func (s *fakeSite) runGuards() {
 	for _, a := range s.armed {
-		agent.Resume(s.t.Context(), a, a.guarded, func(act func()) bool {
+		agent.Resume(s.t.Context(), a, a, a.guarded, func(act func()) bool {
 			act()
 			return true
 		})

@@ -19,6 +19,7 @@ func TestPlainDataStartsFirstAndGoesBack(t *testing.T) {
 		s.SetVolume("host1", "app_uploads", "photos")
 		s.edit("one", "two")
 		s.succeeds("up")
+		s.writeAllVolumes()
 		s.fails("rollback", "may have converted its data", suggestion)
 
 		_, line, _ := strings.Cut(output, suggestion)
@@ -55,6 +56,7 @@ func TestPlainDataMustCoverAllData(t *testing.T) {
 		s.succeeds("up", "because it has a writable volume", "service web: plain-data=/db\n")
 		s.edit("one", "two")
 		s.succeeds("up")
+		s.writeAllVolumes()
 		s.fails("rollback", "may have converted its data")
 
 		s.lines = "host1 web\nservice web: plain-data=/app/upload"

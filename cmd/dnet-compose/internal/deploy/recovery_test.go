@@ -145,12 +145,12 @@ func TestRollbackWaitsForAnotherServiceThatIsStarting(t *testing.T) {
 		keys, image, prints, runs string
 		least, most               time.Duration
 	}{
-		{image: slow, prints: "web is rolled back", runs: "1|1|", least: 10 * time.Second, most: 15 * time.Second},
-		{image: deaf, prints: "web stays, because it is still starting", runs: "1|deaf|", least: time.Minute, most: 65 * time.Second},
-		{keys: "depends_on: [db]", image: deaf, prints: "web stays", runs: "1|deaf|", most: 5 * time.Second},
+		{image: slow, prints: "web is rolled back", runs: "deaf|1|", least: 10 * time.Second, most: 17 * time.Second},
+		{image: deaf, prints: "web stays, because it is still starting", runs: "deaf|deaf|", least: time.Minute, most: 65 * time.Second},
+		{keys: "depends_on: [db]", image: deaf, prints: "web stays", runs: "deaf|deaf|", most: 7 * time.Second},
 	} {
 		withSite(t, func(s *fakeSite) {
-			s.Image("host1", "db", "1")
+			s.Image("host1", "db", deaf) // it is never held, so web does not wait for it
 			s.place("services: {db: {image: db}, web: {image: app, "+test.keys+"}}", "host1 db;host2 web")
 			s.releaseImages("1")
 

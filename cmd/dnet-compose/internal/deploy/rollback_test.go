@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
@@ -182,6 +183,12 @@ func TestWhatDoesNotGoBack(t *testing.T) {
 				s.succeeds("up")
 			}
 
+			if h := s.host("host2"); test.image == "volume" { // Docker mounts an anonymous volume for the image's VOLUME
+				h.volumes["anonymous"] = &fakeVolume{Volume: survey.Volume{Name: "anonymous", Driver: "local"}}
+				h.containers[0].Mounts = []survey.Mount{{Type: "volume", Name: "anonymous", Source: mountpointOf("anonymous"), RW: true}}
+			}
+
+			s.writeAllVolumes()
 			s.fails("rollback", test.refusal)
 			s.cycled("")
 			s.outcome(test.goesBackByName, "rollback db", nil)

@@ -127,6 +127,7 @@ type Details struct {
 		// ExposedPorts has keys such as "53/udp".
 		ExposedPorts map[string]struct{}
 		Healthcheck  probeSchedule
+		StopSignal   string
 		// StopTimeout is in seconds, or nil for the default.
 		StopTimeout *int
 	}

@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // createRecorder is a Docker that has one image, and records the body of a request to create a container.
@@ -55,9 +58,14 @@ func TestFirstProbe(t *testing.T) {
 		{name: "no check", labels: backend, own: "null", inherited: "null"},
 		{name: "a disabled check", labels: backend, own: `{"Test":["NONE"]}`, inherited: `{"Test":["CMD","x"]}`},
 		{"a successor", strings.Replace(single, "web", "db", 1), `{"Test":["CMD","x"]}`, "null", `{` + fast + `30000000000,"Test":["CMD","x"]}`},
+		{name: "a named replica", labels: strings.Replace(single, "web", "member", 1), own: `{"Test":["CMD","x"],"Interval":7}`, inherited: "null"},
+		{name: "frequent probes", labels: single, own: `{"Test":["CMD","x"],"Interval":5000000000}`, inherited: "null"},
+		{name: "a late start_interval", labels: backend, own: `{"Test":["CMD","x"],"StartPeriod":7,"StartInterval":9000000000}`, inherited: "null"},
 		{name: "no backend", labels: single, own: `{"Test":["CMD","x"]}`, inherited: "null"},
 		{name: "docker run", labels: `"dnet.service":"web"`, own: `{"Test":["CMD","x"]}`, inherited: "null"},
 	}
+
+	probedSoon := []string{"a short interval", "frequent probes"}
 
 	for _, test := range tests {
 		withCheck := func(check string) string {
@@ -71,13 +79,29 @@ func TestFirstProbe(t *testing.T) {
 		docker := &createRecorder{imageCheck: test.inherited}
 		h := &Host{Link: link{Docker: docker}, projectName: "app"}
 		h.Gate = &gate{host: h}
-		h.Gate.ExpectSuccessors(map[string]survey.Expectation{"db": {}})
+		h.Gate.ExpectSuccessors(map[string]survey.Expectation{"db": {}}, []string{"member"})
 
 		err := h.Do(t.Context(), http.MethodPost, composeAPI+"/containers/create?name=x", strings.NewReader(withCheck(test.own)))
-		if err != nil || docker.created != want {
-			t.Errorf("%s: Docker gets\n%s, %v; want\n%s", test.name, docker.created, err, want)
+
+		created := strings.Replace(docker.created, `,"`+cnm.LabelHoldUntilHealthy+`":"true"`, "", 1)
+		if holds := test.want != "" || slices.Contains(probedSoon, test.name); (created != docker.created) != holds {
+			t.Errorf("%s: Docker gets %s; want the label of the hold: %t", test.name, docker.created, holds)
+		}
+		if err != nil || !reflect.DeepEqual(decodeBody(t, created), decodeBody(t, want)) {
+			t.Errorf("%s: Docker gets\n%s, %v; want\n%s", test.name, created, err, want)
 		}
 	}
+}
+
+// decodeBody decodes JSON without rounding its numbers.
+func decodeBody(t *testing.T, body string) (decoded map[string]any) {
+	decoder := json.NewDecoder(strings.NewReader(body))
+	decoder.UseNumber()
+	if err := decoder.Decode(&decoded); err != nil {
+		t.Fatal(err)
+	}
+
+	return decoded
 }
 
 // healthyContainer is a Docker and an agent with one container, which an early probe has found healthy.
@@ -117,7 +141,7 @@ func TestEarlyProbeCountsOnceTheSuccessorListens(t *testing.T) {
 	} {
 		h := &Host{Link: link{Docker: test.container, Agent: test.container}, projectName: "app"}
 		h.Gate = &gate{host: h}
-		h.Gate.ExpectSuccessors(map[string]survey.Expectation{"db": {Former: test.former}})
+		h.Gate.ExpectSuccessors(map[string]survey.Expectation{"db": {Former: test.former}}, nil)
 
 		if got, err := h.Inspect(t.Context(), "c1"); err != nil || got.State.Health.Status != test.want {
 			t.Errorf("%+v: the container is %s, %v", test, got.State.Health.Status, err)

@@ -2,8 +2,6 @@ package fleet
 
 import (
 	"context"
-	"errors"
-	"maps"
 	"net/http"
 	"strconv"
 	"strings"
@@ -26,21 +24,36 @@ const (
 // stopGuard says which stops the host's agent undoes if the command ends before EndGuard.
 type stopGuard struct {
 	mu sync.Mutex
-	// services has the guarded services. A value is true if the command is to leave the service running on the host.
+	// services is keyed by the guarded services. A value is true if the command is to leave the service running on the host.
 	services map[string]bool
+	// untilJob is keyed by the services that stop before a job.
+	untilJob map[string]*agent.JobGuard
 	// isArmed is true if the agent may have been told of a container.
 	isArmed bool
 }
 
-// Guard has the host start a service again if the command stops one of its running containers, and then ends before EndGuard.
-// If the service is to run on this host (stays), that also holds for the successor of a container that has exited.
+// Guard makes the host start a service again if the command stops one of its running containers, and then ends before EndGuard.
+// stays is true if the service is to run on this host. The host then also starts the successor of a container that had exited.
 func (g *gate) Guard(service string, stays bool) {
 	g.guard.mu.Lock()
 	defer g.guard.mu.Unlock()
 
-	services := map[string]bool{service: stays} // guardStop reads the earlier map without the lock
-	maps.Copy(services, g.guard.services)
-	g.guard.services = services
+	if g.guard.services == nil {
+		g.guard.services, g.guard.untilJob = map[string]bool{}, map[string]*agent.JobGuard{}
+	}
+	if _, isGuarded := g.guard.services[service]; !isGuarded {
+		g.guard.services[service] = stays
+	}
+}
+
+// GuardUntil is Guard for a service that stops before a job. The host starts its old container only if a condition is met.
+func (g *gate) GuardUntil(service string, condition agent.JobGuard) {
+	g.Guard(service, true)
+
+	g.guard.mu.Lock()
+	defer g.guard.mu.Unlock()
+
+	g.guard.untilJob[service] = &condition
 }
 
 // EndGuard undoes Guard. Unless it fails, the host will start no container by itself.
@@ -48,7 +61,7 @@ func (g *gate) EndGuard(ctx context.Context) error {
 	g.guard.mu.Lock()
 	defer g.guard.mu.Unlock()
 
-	g.guard.services = nil
+	g.guard.services, g.guard.untilJob = nil, nil
 	if !g.guard.isArmed {
 		return nil
 	}
@@ -56,7 +69,7 @@ func (g *gate) EndGuard(ctx context.Context) error {
 	ctx, cancel := WithRequestTimeout(ctx)
 	defer cancel()
 
-	if err := g.host.Link.Agent.EndGuard(ctx); err != nil && !errors.Is(err, agent.ErrOldAgent) {
+	if err := g.host.Link.Agent.EndGuard(ctx); err != nil {
 		return cnm.Wrap(g.host.Name, err)
 	}
 	g.guard.isArmed = false
@@ -64,31 +77,30 @@ func (g *gate) EndGuard(ctx context.Context) error {
 	return nil
 }
 
-// guardStop names the container that a request stops or restarts to the host's agent, if its service is guarded. The request
-// goes on after an error, since a host without a guard must still be able to deploy.
-func (g *gate) guardStop(r *http.Request, id string) {
-	g.guard.mu.Lock()
-	services := g.guard.services
-	g.guard.mu.Unlock()
-	if len(services) == 0 {
-		return
-	}
-
-	container, err := g.host.Inspect(r.Context(), id)
+// guardStop tells the host's agent that a request is about to stop or restart a container, if its service is guarded. It ignores
+// errors, because a host without a guard must still be able to deploy.
+func (g *gate) guardStop(r *http.Request, id string, container Details) {
 	listed := survey.Container{Labels: container.Config.Labels, State: container.State.Status}
-	if stays, isGuarded := services[listed.Service(g.host.projectName)]; err != nil || !isGuarded || (!stays && !listed.Running()) {
-		return
-	}
+	service := listed.Service(g.host.projectName)
 
 	g.guard.mu.Lock()
-	g.guard.isArmed = true
+	stays, isGuarded := g.guard.services[service]
+	isGuarded = isGuarded && (stays || listed.Running())
+	g.guard.isArmed = g.guard.isArmed || isGuarded
+	untilJob := g.guard.untilJob[service]
 	g.guard.mu.Unlock()
+	if !isGuarded {
+		return
+	}
 
 	name := strings.TrimPrefix(container.Name, "/")
 	guarded := agent.Guarded{
 		Socket: g.host.Link.dockerSocket, Project: g.host.projectName, ID: id, Replica: map[string]string{},
 		Name: survey.TrimMovingName(name), HasExited: !listed.Running(),
 		StartedAt: container.State.StartedAt, StopTimeout: findStopTimeout(r, container),
+	}
+	if listed.Running() && untilJob != nil {
+		guarded.Until, guarded.HasExited = untilJob, true
 	}
 	guarded.Policy, _ = survey.ParseMovingName(name) // it is zero outside a move
 	for _, key := range []string{project.LabelComposeService, project.LabelNumber, "com.docker.compose.oneoff"} {

@@ -20,7 +20,7 @@ import (
 )
 
 // This file makes new connections wait while a command replaces a container; see [cnm.Hold]. A hold lasts until the command ends,
-// so it also covers a rollback. It has no effect while a successor listens.
+// so it also covers a rollback. It has no effect while a successor is ready.
 
 const (
 	// HoldTime is how long a hold lasts if the command is killed. renewalTime is the time between two renewals.
@@ -36,7 +36,7 @@ type holder struct {
 	// successions is keyed by service. It is nil unless the command starts what it stops.
 	successions map[string]survey.Succession
 	daemon      *client.Client
-	// holds is keyed by overlay, and changed is the set of the overlays whose list the cluster lacks.
+	// holds is keyed by overlay. changed is the set of the overlays whose list has yet to be written to the cluster.
 	holds   map[string][]httpapi.Hold
 	changed map[string]bool
 	// stopRenewals is nil while no goroutine renews the holds.
@@ -88,7 +88,7 @@ func (k *holder) findSuccession(h *Host, id string, container Details, isReplace
 // begin holds the new connections to a container that is about to stop, and returns the TCP ports that it holds. A container
 // that listens nowhere needs no hold.
 func (k *holder) begin(ctx context.Context, h *Host, id string, container Details, s survey.Succession) (ports []uint16, _ error) {
-	listening, _ := h.ListListeningPorts(ctx, container) // a host with the previous release cannot hold either
+	listening, _ := h.ListListeningPorts(ctx, container) // without the ports, there is nothing to hold
 	for _, port := range listening {
 		if port.Protocol == "tcp" && len(ports) < cnm.MaxHeldPorts {
 			ports = append(ports, port.Number)
@@ -168,7 +168,7 @@ func (k *holder) renew(ctx context.Context) {
 	}
 }
 
-// write sends the changed lists to the cluster. The containers of one step, which stop together, mostly share a request.
+// write sends the changed lists to the cluster. Containers that stop at the same time usually share one request.
 func (k *holder) write(ctx context.Context) (err error) {
 	k.writing.Lock()
 	defer k.writing.Unlock()
@@ -186,11 +186,8 @@ func (k *holder) write(ctx context.Context) (err error) {
 			continue
 		}
 
-		// A daemon of the previous release lacks the route.
 		update := httpapi.HoldsUpdate{Project: name, Holds: holds[overlay], Seconds: HoldTime.Seconds()}
-		if failure := daemon.SetHolds(ctx, overlay, update); !errors.Is(failure, cnm.NotFound) {
-			err = errors.Join(err, failure)
-		}
+		err = errors.Join(err, daemon.SetHolds(ctx, overlay, update))
 	}
 
 	return err

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// This file has what the gate does for Compose's lifecycle hooks. It matches only Compose's requests: unlike this
+// This file implements the gate's handling of Compose's lifecycle hooks. It matches only Compose's requests: unlike this
 // program's own, they name a version of the API.
 
 var (
@@ -173,13 +173,4 @@ func (s *stopHooks) endStep() {
 	defer s.mu.Unlock()
 
 	clear(s.started)
-}
-
-// withdrawUnlessHeld withdraws a container that is about to stop, unless its hook has caused that already.
-func (g *gate) withdrawUnlessHeld(ctx context.Context, id string) (undo func()) {
-	if undo, wasHeld := g.hooks.release(id); wasHeld {
-		return undo
-	}
-
-	return g.withdraw(ctx, g.host, id)
 }

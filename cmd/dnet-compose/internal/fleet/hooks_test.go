@@ -78,13 +78,13 @@ func (h *hookedHost) play(actions, want string) {
 func TestBackendIsWithdrawnBeforeItsStopHook(t *testing.T) {
 	faketime.Test(t, func(t *testing.T) {
 		h := newHookedHost(t)
-		h.play("exec exec restart", "withdraw exec exec restart")
+		h.play("exec exec restart", "withdraw exec exec json restart")
 		h.play("exec", "exec") // post_start
 
 		h.Gate.TakeStopped()
 		h.play("exec", "withdraw exec")
 		time.Sleep(MarkTime - 1)
-		h.play("stop", "withdraw withdraw stop")
+		h.play("stop", "withdraw withdraw json stop")
 		time.Sleep(MarkTime)
 		h.close()
 		h.play("", "")

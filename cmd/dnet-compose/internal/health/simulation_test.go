@@ -29,6 +29,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/surveytest"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/faketime"
 )
 
@@ -65,8 +66,8 @@ type scenario struct {
 
 	kind    plan.Kind
 	timeout time.Duration
-	// hasOldAgent keeps the hosts from listing ports after the survey.
-	hasOldAgent, isDaemonDown bool
+	// hidesPorts keeps the hosts from listing ports after the survey.
+	hidesPorts, isDaemonDown bool
 }
 
 // phase is a state of a simulated container, and the time at which it begins.
@@ -276,8 +277,8 @@ func (s *simulation) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // ListListeningPorts implements agent.Host.
 func (s *simulation) ListListeningPorts(_ context.Context, pid int) ([]agent.Port, error) {
-	if s.hasOldAgent {
-		return nil, agent.ErrOldAgent
+	if s.hidesPorts {
+		return nil, cnm.Unsupported
 	}
 
 	return s.listPorts(pid - 1), nil

@@ -106,6 +106,11 @@ func (i *Image) IsBuilt() bool {
 	return i != nil && len(i.Identity.Build) > 0 && len(i.Identity.Pull) == 0
 }
 
+// IsKnownPulled reports whether the host knows that the image is from a registry, or has been pushed to one.
+func (i *Image) IsKnownPulled() bool {
+	return len(i.Identity.Pull) > 0 || (len(i.RepoDigests) > 0 && i.Descriptor == nil)
+}
+
 // MayBePulled reports whether the image may be from a registry. In Docker's classic store, such an image has
 // RepoDigests. In containerd's store, which sets Descriptor, every image counts unless it is known to be built.
 func (i *Image) MayBePulled() bool {

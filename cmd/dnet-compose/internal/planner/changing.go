@@ -12,7 +12,7 @@ import (
 )
 
 // FindChanging returns the services of a step whose containers Compose may change. Unlike the plan's forecast, it is
-// meant for the time of the step, when h has its images. recreated lists the replicas that earlier steps have replaced.
+// called just before the step, when the host has the new images. recreated lists the replicas that earlier steps have replaced.
 func FindChanging(p *project.Project, overrides *override.Set, h *survey.Facts, r plan.Request, step plan.Start, recreated []project.Replica) []string {
 	if step.Verb != "up" {
 		return step.Services
@@ -53,7 +53,7 @@ func (p stepCheck) isUpToDate(h *survey.Facts, service string) bool {
 	}
 
 	return !slices.ContainsFunc(containers, func(c survey.Container) bool {
-		return c.State != "running" || (!p.NoRecreate && p.mayBeOutdated(h, service, c))
+		return c.State != "running" || h.HasLostNamespace(p.project, c) || (!p.NoRecreate && p.mayBeOutdated(h, service, c))
 	})
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 )
 
-// forecast predicts what a step does to a service's containers, without duplicates. step.Changes must have the
-// forecasts for the step's earlier services.
+// forecast predicts what a step does to a service's containers, without duplicates. step.Forecasts must already include the
+// step's earlier services.
 func (p *planner) forecast(h *survey.Facts, service string, step plan.Start) []plan.Forecast {
 	containers := h.ContainersAfterCleanUp(p.project, service)
 
@@ -46,7 +46,7 @@ func (p *planner) forecast(h *survey.Facts, service string, step plan.Start) []p
 	}
 }
 
-// forecastContainer predicts what a step does to one existing container. The caller fills in Change.Service.
+// forecastContainer predicts what a step does to one existing container. The caller fills in Forecast.Service.
 func (p *planner) forecastContainer(h *survey.Facts, service string, container survey.Container, step plan.Start) plan.Forecast {
 	if step.Verb == "restart" {
 		return plan.Forecast{Outcome: plan.Restarted}
@@ -73,7 +73,9 @@ func (p *planner) forecastContainer(h *survey.Facts, service string, container s
 		}
 	}
 
-	switch {
+	switch owner := p.project.NamespaceOwnerOf(service); {
+	case !p.NoStart && (h.HasLostNamespace(p.project, container) || (container.Running() && p.startsAnew(h.Name, owner, step))):
+		return plan.Forecast{Outcome: plan.Restarted, Reason: "it must join the new network namespace of " + owner}
 	case container.Running() || p.NoStart:
 		return plan.Forecast{Outcome: plan.Kept}
 	case p.project.IsJob(service):
@@ -81,6 +83,17 @@ func (p *planner) forecastContainer(h *survey.Facts, service string, container s
 	default:
 		return plan.Forecast{Outcome: plan.Started, Reason: "it is stopped"}
 	}
+}
+
+// startsAnew reports whether a step, or an earlier one, starts or restarts a container of a service on a host.
+func (p *planner) startsAnew(host, service string, step plan.Start) bool {
+	return service != "" && slices.ContainsFunc(append(slices.Clone(p.Actions), step), func(action plan.Action) bool {
+		start, _ := action.(plan.Start) // other actions have no forecasts
+
+		return start.Host == host && slices.ContainsFunc(start.Forecasts, func(f plan.Forecast) bool {
+			return f.Service == service && (f.Outcome == plan.Started || f.Outcome == plan.Restarted)
+		})
+	})
 }
 
 // forecastRecreation says whether "up" recreates a container because of the service's own changes.

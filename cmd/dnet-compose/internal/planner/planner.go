@@ -1,5 +1,5 @@
-// Package planner makes the plan of a command from the project, the survey and the request. It has packages imageplan, fileplan,
-// dataplan and netplan plan their parts, and orders the steps itself. It reads no file, asks no host, and changes none of
+// Package planner makes the plan of a command from the project, the survey and the request. The packages imageplan, fileplan,
+// dataplan and netplan plan their parts, and this one orders the steps. It reads no file, asks no host, and changes none of
 // its inputs.
 package planner
 
@@ -34,9 +34,12 @@ type planner struct {
 	networks *netplan.Planner
 
 	obstacles obstacles
-	// portHolders has for each service the services that must give up a port first.
+	// needs, changing and ahead are set by chooseServicesAhead. changing lists the services whose containers the command may change.
+	needs           needs
+	changing, ahead []string
+	// portHolders maps each service to the services that must give up a port before it starts.
 	portHolders map[string][]string
-	// skipsComposeDryRun has the hosts whose steps need an image or data that an earlier action brings.
+	// skipsComposeDryRun is the set of the hosts whose steps need an image or data that an earlier action brings.
 	skipsComposeDryRun map[string]bool
 }
 
@@ -84,7 +87,6 @@ func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 	planner.warnOfIgnoredSettings()
 	planner.checkEndpointModes()
 	planner.checkScaleOfNamed()
-	steps := planner.orderSteps(r.Services)
 
 	planner.Include(planner.data.PlanMoveChecks())
 	planner.planImages(r.Services)
@@ -106,7 +108,8 @@ func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 	// BeginDeployment and ConfirmDeployment record the services' versions, for a later rollback.
 	planner.Add(plan.BeginDeployment{})
 	planner.planReconnects()
-	planner.planRollout(steps)
+	planner.checkJobsCanRun()
+	planner.planRollout(planner.orderSteps(r.Services))
 	planner.checkQuorum()
 	planner.checkImageRights()
 	planner.Add(afterRollout...)
@@ -219,6 +222,12 @@ func Restart(p *project.Project, s survey.Survey, r plan.Request, verb string) *
 	planner.planFiles(r.Services)
 	planner.planNameClaims()
 	planner.Add(plan.BeginDeployment{})
+	if verb == "restart" {
+		planner.chooseServicesAhead(r.Services, verb)
+		planner.sortByWaits(steps)
+		steps = project.Split(steps, planner.restartKeyOf)
+	}
+
 	for _, step := range steps {
 		if verb == "start" { // unlike restart, it checks only the services that have containers
 			for _, service := range step.Services {
@@ -226,6 +235,7 @@ func Restart(p *project.Project, s survey.Survey, r plan.Request, verb string) *
 			}
 		}
 
+		planner.planAwaitServers(step.Services)
 		planner.planDependencies(step, verb)
 		planner.planGroup([]project.Step{step}, verb)
 	}

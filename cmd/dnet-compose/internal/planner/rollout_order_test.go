@@ -230,8 +230,12 @@ func TestWhichServicesShareARunOfCompose(t *testing.T) {
 
 	runRolloutOrderTests(t, []rolloutOrderTest{
 		{name: "Compose restarts the dependent", services: restarts, hosts: "a;b", want: "a up [db api web]"},
-		{name: "dnet restarts it first", services: restarts, hosts: "a api web;b db", want: "b up [db]; a up [api]; a up [web]"},
-		{name: "also after a run of its own", services: restarts, hosts: "a;b;service db: start-first", want: "a up [db] first; a up [api]; a up [web]"},
+		{name: "dnet restarts it first", services: restarts, hosts: "a api web;b db", running: "a api=;b db", want: "b up [db]; await [db]; a up [api]; a up [web]"},
+		{name: "running services go ahead", services: stays, hosts: "a;b", running: "a db api web", want: "a up [db]; a up [api]; a up [web]"},
+		{
+			name: "a unit goes ahead whole", services: "a: {image: x}, b: {image: x, depends_on: [z]}, c: {image: x}, z: {image: x, network_mode: 'service:a', depends_on: [c]}",
+			hosts: "a;b", running: "a a b c z", want: "a up [c]; a up [a z]; a up [b]",
+		},
 		{name: "nothing restarts", services: stays, hosts: "a api web;b db", want: "b up [db]; a up [api web]"},
 		{name: "a named service", services: stays, hosts: "a;b", request: plan.Request{Named: []string{"web"}}, want: "a up [db api web]"},
 		{

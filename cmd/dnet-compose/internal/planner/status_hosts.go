@@ -4,16 +4,13 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
-
-	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// This file has the notes of ps on faults that leave every container running.
+// This file adds the notes that ps prints for faults which leave every container running.
 
 // noteDownHosts notes the hosts that answer over SSH, but not through the cluster's tunnels, or whose daemon does not answer.
 func (p *planner) noteDownHosts() {
@@ -69,23 +66,14 @@ func (p *planner) noteOrphans() {
 	}
 }
 
-// noteOldNamespace notes a container with "network_mode: service:NAME" that has started before the container of NAME.
-// Docker gives that container a new network namespace at each start, and leaves the other in the old one.
+// noteOldNamespace notes the containers of a sidecar that have lost their network.
 func (p *planner) noteOldNamespace(h *survey.Facts, service string) {
-	ownerService, shares := strings.CutPrefix(p.project.Services[service].NetworkMode, types.ServicePrefix)
-	owners := h.ContainersOf(p.project, ownerService)
-	if !shares || len(owners) == 0 {
-		return
-	}
-
-	owner := owners[0] // Compose chooses it too
 	for _, c := range h.ContainersOf(p.project, service) {
-		started := h.States[c.ID].StartedAt
-		if c.State != "running" || started.IsZero() || !h.States[owner.ID].StartedAt.After(started) {
+		if !h.HasLostNamespace(p.project, c) {
 			continue
 		}
 
-		remedy := p.Command("restart", service)
+		owner, remedy := h.ContainersOf(p.project, p.project.NamespaceOwnerOf(service))[0], p.Command("restart", service)
 		if owner.Created > c.Created { // it refers to a container that no longer exists
 			remedy = p.Command("up")
 		}

@@ -110,6 +110,6 @@ func (p *planner) noteHolds() {
 	}
 
 	for _, name := range names {
-		p.Note("a command is replacing container %q: a hold makes new connections wait until its successor listens", name)
+		p.Note("a command is replacing container %q: a hold makes new connections wait until its successor is ready", name)
 	}
 }

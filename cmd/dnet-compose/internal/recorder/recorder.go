@@ -130,8 +130,8 @@ func (r *Recorder) Prepare(ctx context.Context) {
 	}
 }
 
-// findRollbackTarget returns the version to which a service would return after this command, or nil.
-func (r *Recorder) findRollbackTarget(service string) *versions.Version {
+// FindRollbackTarget returns the version to which a service would return after this command, or nil.
+func (r *Recorder) FindRollbackTarget(service string) *versions.Version {
 	if slices.Contains(r.pending.Healthy, service) {
 		return r.record.Of(service).Current
 	}
@@ -149,7 +149,7 @@ func (r *Recorder) warnOfMissingTargets() {
 		runs := slices.ContainsFunc(r.fleet.Hosts, func(h *fleet.Host) bool {
 			return len(survey.SelectRunning(h.ContainersOf(r.Project, service))) > 0
 		})
-		if runs && r.findRollbackTarget(service) == nil && !placed.IsJob(service) {
+		if runs && r.FindRollbackTarget(service) == nil && !placed.IsJob(service) {
 			unrecorded = append(unrecorded, service)
 		}
 
@@ -169,7 +169,7 @@ func (r *Recorder) warnOfMissingTargets() {
 // findObstacleToAutomaticRollback returns why a failed update of a service might not be undone, or "".
 func (r *Recorder) findObstacleToAutomaticRollback(service string) string {
 	traits := r.findTraits(service, r.findImages(service))
-	target := r.findRollbackTarget(service)
+	target := r.FindRollbackTarget(service)
 
 	switch {
 	case traits.IsJob:
@@ -203,6 +203,11 @@ func (r *Recorder) findTraits(service string, replicaImages []*images.Image) ver
 		for target := range replicaImages[0].Config.Volumes {
 			traits.HasData = traits.HasData || !r.Project.IsPlainData(service, target)
 		}
+
+		// Several services may run the image that one of them builds.
+		traits.IsBuilt = !replicaImages[0].IsKnownPulled() && slices.ContainsFunc(r.Project.All(), func(name string) bool {
+			return r.Project.Services[name].Build != nil && images.Normalize(r.Project.ImageOf(name)) == images.Normalize(r.Project.ImageOf(service))
+		})
 	}
 
 	return traits

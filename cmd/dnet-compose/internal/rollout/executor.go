@@ -15,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/delivery"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/health"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/override"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
@@ -33,13 +34,13 @@ type Executor struct {
 	// recorder is nil if the command records no versions.
 	recorder *recorder.Recorder
 
-	// successions is that of the plan.
+	// successions says, by service, what takes the place of a stopped container.
 	successions map[string]survey.Succession
 
 	// formerServices holds the values of the label "dnet.service" that the project's containers had before the first
 	// action.
 	formerServices []string
-	// remaining has the actions that follow the current one.
+	// remaining lists the actions that follow the current one.
 	remaining []plan.Action
 	// changedHosts lists the hosts whose containers or files have changed so far.
 	changedHosts []string
@@ -47,25 +48,27 @@ type Executor struct {
 	changedServices []string
 	// gotFiles lists, by the ID of the host, the services whose mounted files are in place there.
 	gotFiles map[string][]string
-	// awaitingStop has, by the ID of the host, the files that its next step installs.
+	// awaitingStop maps the ID of a host to the files that its next step installs.
 	awaitingStop map[string]*plan.InstallFiles
 	// recreated lists the replicas whose containers Compose has replaced.
 	recreated []project.Replica
 	// stoppedForMove lists the replicas that were stopped so that their data could be copied.
 	stoppedForMove []project.Replica
+	// stoppedForJob lists the containers that the current indivisible actions have stopped before a job.
+	stoppedForJob []stoppedForJob
 	// LeftBridge is true once the project has begun to leave Docker's bridge networks.
 	LeftBridge bool
 	// KeptOld is the service whose old containers still serve after a failed start-first update, or is empty.
 	KeptOld string
 	// HasFailedStep is true once a run of Compose has failed to replace or start containers.
 	HasFailedStep bool
-	// UnwrittenSince has the replicas that a rollback may replace only if their data has not changed since a time.
+	// UnwrittenSince maps replicas to times. A rollback may replace such a replica only if its data has not changed since then.
 	UnwrittenSince map[project.Replica]time.Time
 	// position counts the groups of steps that have run Compose, and lastPosition is their expected number.
 	position, lastPosition int
 }
 
-// Config has the parts of a command with which an executor works.
+// Config holds the parts of a command with which an executor works.
 type Config struct {
 	*console.Console
 	Options cmdline.Options
@@ -91,11 +94,12 @@ func NewExecutor(planned *plan.Plan, config Config) *Executor {
 	e.Images = delivery.NewProvider(e.Compose, e.Project, e.Fleet, e.Options)
 	e.watcher = health.NewWatcher(e.Project, e.Fleet, planned.Readiness, e.Options)
 
+	named := lists.Filter(e.Project.All(), func(service string) bool { return e.Project.HasServiceOption(service, project.OptNamed) })
 	for _, h := range e.Fleet.Hosts {
 		for _, c := range h.ContainersOf(e.Project, h.Services(e.Project.Name)...) {
 			e.formerServices = append(e.formerServices, c.Labels[project.LabelService])
 		}
-		h.Gate.ExpectSuccessors(e.listSuccessors(planned, h))
+		h.Gate.ExpectSuccessors(e.listSuccessors(planned, h), named)
 	}
 
 	return e
@@ -150,7 +154,7 @@ func (e *Executor) Execute(ctx context.Context, actions []plan.Action) error {
 		}
 	}
 
-	e.Fleet.EndHolds() // after a failure they last, for a rollback
+	e.Fleet.EndHolds() // after a failure they stay, so that they cover the rollback
 
 	return context.Cause(ctx)
 }
@@ -183,9 +187,10 @@ func (e *Executor) runIndivisible(ctx context.Context, count int) error {
 
 	for later := len(e.remaining) - count; len(e.remaining) > later; { // a group takes several actions at once
 		if err := e.runNext(e.Signals.Abort); err != nil {
-			return err
+			return errors.Join(err, e.resumeAfterJob(e.Signals.Abort))
 		}
 	}
+	e.stoppedForJob = nil
 
 	return e.Inputs.checkUnchanged() // Compose may have read an edit
 }

@@ -123,6 +123,7 @@ func (e *Executor) awaitAfterIdle(ctx context.Context, idle idleActions) error {
 	var wait plan.AwaitHealth
 	for _, a := range idle.healthWaits {
 		lists.AddOnce(&wait.Services, a.Services...)
+		lists.AddOnce(&wait.Optional, a.Optional...)
 		lists.AddOnce(&wait.MustRecover, a.MustRecover...)
 	}
 	if err := e.awaitHealth(ctx, wait); err != nil {

@@ -10,23 +10,23 @@ import (
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// An earlier version of a service can safely return to data that no later version has changed. This file notes when a
-// deployment has first started a container on that data, and has a rollback check that nothing was written since.
+// An earlier version of a service can safely return to data that no later version has changed. This file records when a
+// deployment first starts a container on that data, and lets a rollback check that nothing was written since.
 
 // WrittenError says why a service's data may have changed.
 type WrittenError struct{ Service, Reason string }
 
 func (e *WrittenError) Error() string { return e.Service + " does not go back: " + e.Reason }
 
-// CheckUnwritten returns a *WrittenError unless a service's data on a host is known to be as it was at some time.
-func CheckUnwritten(ctx context.Context, p *project.Project, h *fleet.Host, service string, since time.Time) error {
+// FindWrite returns "" if a service's data on a host is known to be as it was at some time. Otherwise it returns a clause that
+// completes "its new version may have converted its data, ".
+func FindWrite(ctx context.Context, p *project.Project, h *fleet.Host, service string, since time.Time) string {
 	paths, err := h.ListDataOf(p, service)
 
 	var written string
@@ -39,16 +39,16 @@ func CheckUnwritten(ctx context.Context, p *project.Project, h *fleet.Host, serv
 
 	switch {
 	case err != nil:
-		return &WrittenError{service, fmt.Sprintf("its new version may have converted its data, which %s cannot check: %v", h.Name, err)}
+		return fmt.Sprintf("which %s cannot check: %v", h.Name, err)
 	case written != "":
-		return &WrittenError{service, fmt.Sprintf("its new version may have converted its data, because %q on %s has changed", written, h.Name)}
+		return fmt.Sprintf("because %q on %s has changed", written, h.Name)
 	default:
-		return nil
+		return ""
 	}
 }
 
-// stopIfUnwritten stops those containers of some actions' steps that a rollback may replace only on unchanged data, and
-// checks the data. A database may write its new format only as it shuts down. If the check fails, they run again.
+// stopIfUnwritten stops the containers that some steps of a rollback may replace only on unchanged data, and then checks that
+// data. A database may write its new format only as it shuts down. If the check fails, the containers start again.
 func (e *Executor) stopIfUnwritten(ctx context.Context, actions []plan.Action) error {
 	for _, action := range actions {
 		step, _ := action.(plan.Start) // other actions have no services
@@ -72,10 +72,11 @@ func (e *Executor) stopAndCheck(ctx context.Context, h *fleet.Host, service stri
 
 	err := cnm.Wrap(h.Name, e.stopContainers(ctx, h, running))
 	if err == nil {
-		err = CheckUnwritten(ctx, e.Project, h, service, since)
-	}
-	if err == nil {
-		return nil
+		reason := FindWrite(ctx, e.Project, h, service, since)
+		if reason == "" {
+			return nil
+		}
+		err = &WrittenError{service, "its new version may have converted its data, " + reason}
 	}
 
 	for _, id := range running {
@@ -88,18 +89,18 @@ func (e *Executor) stopAndCheck(ctx context.Context, h *fleet.Host, service stri
 }
 
 // listFirstStarts returns the value for versions.Outcome.FirstStarts. A service's time is the earliest at which the command has
-// started any container on its data, such as that of a job that migrates it.
+// started one of its containers, or another container on its data, such as a job that migrates it.
 func (e *Executor) listFirstStarts() map[string]map[string]time.Time {
 	starts := map[string]map[string]time.Time{}
 
 	for _, h := range e.Fleet.Hosts {
 		for _, service := range h.Services(e.Project.Name) {
-			own, _ := h.ListDataOf(e.Project, service) // CheckUnwritten reports that
+			own, _ := h.ListDataOf(e.Project, service) // FindWrite reports that
 
 			var times []time.Time
 			for _, c := range h.ContainersOf(e.Project, h.Services(e.Project.Name)...) {
 				other, _ := h.ListDataOf(e.Project, c.Service(e.Project.Name))
-				if at := h.Gate.FindFirstStart(c.ID); !at.IsZero() && overlap(own, other) {
+				if at := h.Gate.FindFirstStart(c.ID); !at.IsZero() && (c.Service(e.Project.Name) == service || overlap(own, other)) {
 					times = append(times, at)
 				}
 			}
@@ -117,11 +118,9 @@ func (e *Executor) listFirstStarts() map[string]map[string]time.Time {
 	return starts
 }
 
-// overlap reports whether a path of one list is in a path of the other.
+// overlap reports whether a path of one list contains a path of the other.
 func overlap(some, others []string) bool {
-	isBelow := func(roots []string) func(string) bool {
-		return func(path string) bool { return project.BelowAny(path, roots) }
-	}
-
-	return len(lists.Filter(some, isBelow(others)))+len(lists.Filter(others, isBelow(some))) > 0
+	return slices.ContainsFunc(some, func(one string) bool {
+		return slices.ContainsFunc(others, func(other string) bool { return project.PathsOverlap(one, other) })
+	})
 }

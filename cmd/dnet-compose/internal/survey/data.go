@@ -126,10 +126,32 @@ func (h *Facts) ListNotices(projectName string) []Network {
 	return lists.Filter(h.Networks, func(n Network) bool { return n.Labels[versions.NoticeLabel] == projectName })
 }
 
-// ListDataOf returns the host's paths to which a service's containers can write, except for plain data. It fails if a volume's
-// files are not at such a path.
-func (h *Facts) ListDataOf(p *project.Project, service string) (paths []string, _ error) {
-	for _, m := range lists.FlatMap(h.ContainersOf(p, service), func(c Container) []Mount { return c.Mounts }) {
+// ListDataOf returns the host's paths to which a service's containers can write, except for plain data. It fails if one of these
+// volumes is not on the host's disk.
+func (h *Facts) ListDataOf(p *project.Project, service string) ([]string, error) {
+	return h.listData(p, service, func(Mount) bool { return true })
+}
+
+// ListDataSharedWith is ListDataOf for the data that a job mounts too. It leaves out configuration, and the mounts that the job
+// declares as plain data.
+func (h *Facts) ListDataSharedWith(p *project.Project, service, job string) ([]string, error) {
+	sharesAll := slices.Contains(project.SharedServicesOf(p.Services[job]), service) ||
+		slices.Contains(project.SharedServicesOf(p.Services[service]), job)
+
+	return h.listData(p, service, func(m Mount) bool {
+		isSame := func(v types.ServiceVolumeConfig) bool {
+			other := p.LocationOf(p.DataLocationOf(v))
+			overlaps := other.Path != "" && project.PathsOverlap(other.Path, h.mountSource(m))
+
+			return (overlaps || (m.Name != "" && m.Name == other.Volume)) && !p.IsPlainData(job, v.Target)
+		}
+
+		return !p.IsConfiguration(m.Source) && (sharesAll || slices.ContainsFunc(p.Services[job].Volumes, isSame))
+	})
+}
+
+func (h *Facts) listData(p *project.Project, service string, selects func(Mount) bool) (paths []string, _ error) {
+	for _, m := range lists.FlatMap(h.ContainersOf(p, service), func(c Container) []Mount { return lists.Filter(c.Mounts, selects) }) {
 		volume := cmp.Or(h.FindVolume(m.Name), &Volume{Driver: "local"})
 		source := h.mountSource(m)
 

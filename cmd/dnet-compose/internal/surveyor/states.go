@@ -2,12 +2,14 @@ package surveyor
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/internal/runtimes/containerstate"
@@ -25,25 +27,40 @@ const (
 // ReadStates inspects the containers of the services, and sets each host's States. It leaves out a container that
 // cannot be inspected.
 func ReadStates(ctx context.Context, f *fleet.Fleet, p *project.Project, services []string) {
+	fleet.ForEachHost(f.Hosts, func(_ int, h *fleet.Host) error {
+		ReadHostStates(ctx, f, h, h.ContainersOf(p, services...))
+		return nil
+	})
+}
+
+// ReadHostStates inspects some containers of one host, and updates their entries in its States.
+func ReadHostStates(ctx context.Context, f *fleet.Fleet, h *fleet.Host, containers []survey.Container) {
 	ctx, cancel := context.WithTimeout(ctx, statesTime)
 	defer cancel()
 
-	fleet.ForEachHost(f.Hosts, func(_ int, h *fleet.Host) error {
-		containers := h.ContainersOf(p, services...)
-		booted := sync.OnceValue(func() time.Time { return readBootTime(ctx, h) })
+	booted := sync.OnceValue(func() time.Time { return readBootTime(ctx, h) })
 
-		states := make([]survey.ContainerState, len(containers))
-		fanout.Each(containers, maxStateRequests, func(i int, c survey.Container) error {
-			states[i] = readState(ctx, f, h, c, booted)
-			return nil
-		})
-
-		h.States = map[string]survey.ContainerState{}
-		for i, c := range containers {
-			h.States[c.ID] = states[i]
-		}
+	states := make([]survey.ContainerState, len(containers))
+	fanout.Each(containers, maxStateRequests, func(i int, c survey.Container) error {
+		states[i] = readState(ctx, f, h, c, booted)
 		return nil
 	})
+
+	earlier := h.States // a survey may share it
+	h.States = map[string]survey.ContainerState{}
+	maps.Copy(h.States, earlier)
+	for i, c := range containers {
+		h.States[c.ID] = states[i]
+	}
+}
+
+// readSidecars calls ReadStates for the sidecars among the command's services and for their owners, if there are any.
+func (s *surveyor) readSidecars(ctx context.Context) error {
+	if sidecars := lists.Filter(s.want.Listening, s.project.IsSidecar); len(sidecars) > 0 {
+		ReadStates(ctx, s.fleet, s.project, slices.Concat(sidecars, lists.Map(sidecars, s.project.NamespaceOwnerOf)))
+	}
+
+	return ctx.Err()
 }
 
 // readState inspects one container. The result is zero if that fails.

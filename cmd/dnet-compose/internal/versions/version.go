@@ -53,6 +53,8 @@ type Private struct {
 // Traits are the facts about a version on which a rollback depends.
 type Traits struct {
 	IsJob bool `json:"is_job,omitempty"`
+	// IsBuilt is true if the project has built the image. It is false in the records of 0.11.0 and before.
+	IsBuilt bool `json:"is_built,omitempty"`
 	// HasData is true if the service has data that a version may convert. HasOnlyPlainData is true if it has data, all of which
 	// the user has declared as ordinary files.
 	HasData          bool `json:"has_data,omitempty"`
@@ -197,13 +199,11 @@ func (v *Version) KeptTag(project, service string) string {
 	return fmt.Sprintf("%s:%s-%.100s", KeptRepository(project), v.ID, service)
 }
 
-// MayHaveConvertedData reports whether this version may have migrated the service's data to a format that an older
-// version cannot read: the service has data, and its image, command, entrypoint or environment has changed.
-func (v *Version) MayHaveConvertedData(older *Version) bool {
-	differs := func(key string) bool { return !bytes.Equal(encode(v.Definition[key]), encode(older.Definition[key])) }
-	runsOtherProgram := v.Image != older.Image || differs("command") || differs("entrypoint") || differs("environment")
+// RunsSameProgram reports whether two versions have the same image, command, entrypoint and environment.
+func (v *Version) RunsSameProgram(other *Version) bool {
+	differs := func(key string) bool { return !bytes.Equal(encode(v.Definition[key]), encode(other.Definition[key])) }
 
-	return v.MayConvertDataOf(older.Traits) && runsOtherProgram
+	return v.Image == other.Image && !slices.ContainsFunc([]string{"command", "entrypoint", "environment"}, differs)
 }
 
 // MayConvertDataOf reports whether a version with these traits may convert data that an older one needs. A declaration of

@@ -78,7 +78,8 @@ func TestWhichUpdatesMayConvertData(t *testing.T) {
 		{``, `"has_data": true, "image": "new"`, true},
 		{``, `"image": "new"`, false},
 	} {
-		if decode[*Version](t, "{"+test.newer+"}").MayHaveConvertedData(decode[*Version](t, "{"+test.older+"}")) != test.want {
+		older, newer := decode[*Version](t, "{"+test.older+"}"), decode[*Version](t, "{"+test.newer+"}")
+		if got := newer.MayConvertDataOf(older.Traits) && !newer.RunsSameProgram(older); got != test.want {
 			t.Errorf("from {%s} to {%s}: want %t", test.older, test.newer, test.want)
 		}
 	}
