@@ -63,4 +63,8 @@
 // "make test" plays one short sequence. "make long ONLY=deploy-compare" plays three new seeds at each commit, which choose the
 // placement, the conditions and the commands. Every third runs from a machine outside the cluster. TestHelpOfCompose fails
 // if Compose's help has a command or flag that "dnet compose" neither accepts nor refuses with a reason.
+//
+// TestNeverWorseThanCompose, a long test, runs a table of releases with both programs at once, on one server with nginx, gunicorn,
+// PostgreSQL and SQLite. Clients write notes meanwhile, and give up after 3 s or after a minute. "dnet compose" must not lose an
+// acknowledged note, fail a release whose new version serves with plain Compose, or lose clearly more requests.
 package deploy

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
@@ -169,6 +171,37 @@ func TestHoldIsNamed(t *testing.T) {
 
 	if output := p.run("dnet why defaults-proxy-1 app:80; dnet compose ps"); strings.Contains(output, "a hold") {
 		t.Errorf("after the release:\n%s", output)
+	}
+}
+
+// TestHoldLimitsItsWaitForAHealthCheck releases a server whose health check passes only after a client has connected.
+func TestHoldLimitsItsWaitForAHealthCheck(t *testing.T) {
+	kerneltest.NeedLong(t)
+
+	p := project{newFleet(t, 1), t, "peers"}
+	image(t, p.fleet[0], "box", "one")
+	replaceFile(t, p.fleet[0], "peers/compose.yaml", `
+services:
+  web:
+    image: box
+    environment: [VERSION]
+    ports: ["8080:80"]
+    healthcheck: {test: "test $$VERSION = 1 || test -e /met", start_period: 5m}`)
+
+	for _, options := range []string{"", "service web: named"} {
+		p.place("host1", options)
+		p.run("VERSION=1 dnet compose up")
+
+		waited := p.run(`VERSION=2 dnet compose up >log 2>&1 &
+			until docker exec peers-web-1 grep -q ^2/ /tmp/index.html 2>/dev/null; do kill -0 $!; sleep 0.2; done; began=$(date +%s)
+			until timeout 1 busybox wget -qO- 127.0.0.1:8080 >/dev/null 2>&1; do kill -0 $!; sleep 0.2; done; ended=$(date +%s)
+			docker exec peers-web-1 touch /met; wait $!; echo $((ended - began))`)
+
+		seconds, err := strconv.Atoi(waited)
+		check(t, err)
+		if isHeld := seconds >= int(cnm.LongestHealthWait.Seconds())/2; isHeld != (options == "") {
+			t.Errorf("with %q, a client has waited for %d s", options, seconds)
+		}
 	}
 }
 
