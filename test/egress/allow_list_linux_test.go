@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -329,5 +330,31 @@ func TestFlowsOfAJob(t *testing.T) {
 	}
 	if got := describe(successor); !slices.Equal(got, want[:1]) {
 		t.Errorf("its successor's flows are %q, want %q", got, want[:1])
+	}
+}
+
+func TestTablesStayBetweenJobs(t *testing.T) {
+	s := newSite(t, "")
+	hasTables := func() bool {
+		kerneltest.WaitIdle(t, s.engine)
+		return strings.Contains(fixture.Run(t, s.Host, "nft", "list", "tables"), "-egress")
+	}
+	runJob := func() { fixture.OK(t, s.add("job", "job", engine.WithEgress()).Delete(t.Context())) }
+
+	runJob()
+	s.wantNoDrift()
+	if !hasTables() {
+		t.Error("the next job must create the egress tables again")
+	}
+
+	s.engine.Close()
+	if left := fixture.Run(t, s.Host, "nft", "list", "tables"); strings.Contains(left, "-egress") {
+		t.Errorf("a closed engine leaves %s", left)
+	}
+
+	s.open()
+	runJob()
+	if fixture.OK(t, s.engine.DeleteNetwork(t.Context(), s.network)); hasTables() {
+		t.Error("the egress tables outlast the last network")
 	}
 }

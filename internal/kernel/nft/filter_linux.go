@@ -53,6 +53,8 @@ type Filter struct {
 	offers  offers
 	routing routing
 	ports   Ports
+	// hasSpares is true while the Filter keeps tables for the next confined container; see [Filter.withSpares].
+	hasSpares bool
 	// portsDue is true if the last SetPorts has failed.
 	portsDue bool
 	// limit is the per-container connection limit that the rules enforce.
@@ -101,13 +103,17 @@ func Open(options Options) (*Filter, error) {
 }
 
 // Close closes the socket; the tables stay.
-func (f *Filter) Close() error { return f.conn.CloseLasting() }
+func (f *Filter) Close() error { return errors.Join(f.dropSpares(), f.conn.CloseLasting()) }
 
 // Apply adds and removes firewall rules atomically. The tables are created with the first rule and deleted with the
 // last. Only changes that exceed the socket's buffer take several transactions; see [Filter.commitInSteps].
 func (f *Filter) Apply(ctx context.Context, changes netstate.Changes) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	return f.applyLocked(ctx, f.withSpares(changes))
+}
+
+func (f *Filter) applyLocked(ctx context.Context, changes netstate.Changes) error {
 	if !slices.ContainsFunc(changes, isTrace) {
 		return f.apply(ctx, changes)
 	}

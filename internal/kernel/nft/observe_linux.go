@@ -68,6 +68,9 @@ func (f *Filter) observeUnlocked() ([]netstate.Part, bool) {
 
 func (f *Filter) parts() []netstate.Part {
 	all := slices.AppendSeq(slices.Collect(maps.Keys(f.present)), maps.Keys(f.traces.present))
+	if f.hasSpares {
+		all = slices.DeleteFunc(all, func(e entry) bool { return e.owner == spareOwner })
+	}
 	return netstate.IntentParts(slices.Values(all), entry.split)
 }
 

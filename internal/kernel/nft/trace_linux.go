@@ -52,6 +52,8 @@ const (
 // that table, so its contents never need to be read back from the kernel.
 type traces struct {
 	present map[entry]bool
+	// users counts the entries of present by their link.
+	users map[string]int
 	// table and sets are the nftables objects that log connections. They are nil while logging is off for all bridge
 	// ports.
 	table *nftables.Table
@@ -132,52 +134,86 @@ func firstPackets(v verdictLog, flow func(family) match) []chain {
 // trace applies the netstate.Trace changes, which turn connection logging on or off for bridge ports, in one batch. The
 // trace table is created with the first traced port and deleted with the last.
 func (f *Filter) trace(changes netstate.Changes) error {
-	next := f.traces
-	next.present = make(map[entry]bool)
-	maps.Copy(next.present, f.traces.present)
-	for _, c := range changes {
-		e := entry{c.Owner, c.Object.(netstate.Intent)}
-		if c.Verb == netstate.Add && isTrace(c) {
-			next.present[e] = true
-		} else {
-			delete(next.present, e)
-		}
+	wanted, users := f.traces.plan(changes)
+	left := len(f.traces.users)
+	for link, count := range users {
+		left += min(count, 1) - min(f.traces.users[link], 1)
 	}
+
+	next := f.traces
 	switch {
-	case len(next.present) == 0 && next.table == nil:
+	case left == 0 && next.table == nil:
 		return nil
-	case len(next.present) == 0:
+	case left == 0:
 		last, _ := f.readCounters(maps.Values(next.sets)) // delete the table even if its counters are unreadable
 		f.conn.DelTable(next.table)
 		next = traces{unlogged: next.unlogged + last.Unlogged}
 	case next.table == nil:
 		l := f.options.tracing()
-		next.table, next.sets = l.table, l.sets()
+		next.table, next.sets, next.present, next.users = l.table, l.sets(), make(map[entry]bool), make(map[string]int)
 		l.make(f.conn, next.sets)
 	}
+
 	var err error
-	if next.table != nil {
-		before, after := f.traces.elements(), next.elements()
+	if left > 0 {
+		before, after := traceElements(users, f.traces.users), traceElements(users, users)
 		for _, name := range []string{setTraced, setOthers} {
 			err = errors.Join(err, replace(f.conn, next.sets[name], before[name], after[name]))
 		}
 	}
-	if err = errors.Join(err, f.conn.Flush()); err == nil {
-		f.traces = next
+	if err = errors.Join(err, f.conn.Flush()); err != nil {
+		return err
 	}
-	return err
+
+	if f.traces = next; left > 0 {
+		mergeInto(next.present, wanted)
+		mergeInto(next.users, users)
+	}
+	return nil
 }
 
-// elements returns the trace table's elements, by set name.
-func (t traces) elements() map[string]elements {
-	out := map[string]elements{setTraced: {}, setOthers: {}}
-	for e := range t.present {
-		if e.intent.Link != netstate.OtherPorts {
-			out[setTraced].put(nil, linkName(e.intent.Link))
-			continue
+// plan returns the new values of those keys of t.present and t.users that the changes concern. Its cost does not depend on the
+// other traced ports.
+func (t traces) plan(changes netstate.Changes) (wanted map[entry]bool, users map[string]int) {
+	wanted, users = make(map[entry]bool), make(map[string]int)
+	for _, c := range changes {
+		if intent := c.Object.(netstate.Intent); isTrace(c) {
+			wanted[entry{c.Owner, intent}], users[intent.Link] = c.Verb == netstate.Add, t.users[intent.Link]
 		}
-		for _, f := range families() {
-			out[setOthers].put(nil, binary.BigEndian.AppendUint16(nil, f.etherType()))
+	}
+
+	for e, isWanted := range wanted {
+		if isWanted && !t.present[e] {
+			users[e.intent.Link]++
+		} else if !isWanted && t.present[e] {
+			users[e.intent.Link]--
+		}
+	}
+	return wanted, users
+}
+
+// mergeInto copies values into a map, and deletes the keys whose value is zero.
+func mergeInto[K, V comparable](into, values map[K]V) {
+	var zero V
+	for key, value := range values {
+		if into[key] = value; value == zero {
+			delete(into, key)
+		}
+	}
+}
+
+// traceElements returns the trace table's elements, by set name, for those keys of links that have users.
+func traceElements(links, users map[string]int) map[string]elements {
+	out := map[string]elements{setTraced: {}, setOthers: {}}
+	for link := range links {
+		switch {
+		case users[link] == 0:
+		case link != netstate.OtherPorts:
+			out[setTraced].put(nil, linkName(link))
+		default:
+			for _, f := range families() {
+				out[setOthers].put(nil, binary.BigEndian.AppendUint16(nil, f.etherType()))
+			}
 		}
 	}
 	return out
