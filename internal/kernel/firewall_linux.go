@@ -185,7 +185,7 @@ func (f *firewall) apply(ctx context.Context, changes netstate.Changes) error {
 	if slices.ContainsFunc(changes, addsNamedBridge) {
 		f.warn(ctx, filter)
 	}
-	return errors.Join(f.followShared(ctx, changes), zone.follow(ctx, changes))
+	return errors.Join(f.wanted.keepCopies(ctx, filter), f.followShared(ctx, changes), zone.follow(ctx, changes))
 }
 
 // channeled reports whether a change adds a network that needs IPsec.

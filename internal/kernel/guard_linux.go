@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/iptables"
@@ -19,6 +20,8 @@ type guarded struct {
 	filter
 	// guard manages the nftables tables. It is nil on a kernel without nftables.
 	guard *nft.Filter
+	// copiesDue is set if the copies of iptables rules in the guard table differ from their originals; see [wanted.keepCopies].
+	copiesDue *atomic.Bool
 }
 
 // withGuard combines an iptables backend with the nftables tables for anti-spoofing and network policies.
@@ -30,7 +33,7 @@ func (f *firewall) withGuard(opened filter) (filter, error) {
 	if err != nil {
 		return nil, errors.Join(err, opened.Close())
 	}
-	return guarded{opened, guard}, nil
+	return guarded{opened, guard, new(atomic.Bool)}, nil
 }
 
 // Apply changes the nftables tables first and iptables second, so that source addresses are checked before anything
@@ -38,6 +41,9 @@ func (f *firewall) withGuard(opened filter) (filter, error) {
 // their container.
 func (g guarded) Apply(ctx context.Context, changes netstate.Changes) error {
 	sources, rest, last := splitGuarded(changes)
+	if g.guard != nil {
+		sources = append(sources, copiesOf(rest)...)
+	}
 	if len(sources) > 0 {
 		if g.guard == nil {
 			return errNoGuard(sources)
@@ -107,8 +113,20 @@ func errNoGuard(changes netstate.Changes) error {
 }
 
 func (g guarded) Observe(ctx context.Context) ([]netstate.Part, error) {
+	if g.guard == nil {
+		return g.filter.Observe(ctx)
+	}
+
+	parts, err := g.observeWithCopies(ctx)
+	if err == nil && len(mendCopies(parts)) > 0 {
+		g.copiesDue.Store(true)
+	}
+	return withoutCopies(parts), err
+}
+
+func (g guarded) observeWithCopies(ctx context.Context) ([]netstate.Part, error) {
 	parts, err := g.filter.Observe(ctx)
-	if err != nil || g.guard == nil {
+	if err != nil {
 		return parts, err
 	}
 	sources, err := g.guard.Observe(ctx)

@@ -154,6 +154,7 @@ func (f *firewall) Restore(ctx context.Context) (int, error) {
 	if err != nil {
 		return 0, cnm.Wrap(op, err)
 	}
+	copiesErr := f.wanted.keepCopies(ctx, filter)
 	f.connections.follow(changes)
 	transitErr := f.syncTransit(ctx, false)
 	guards, guardErr := f.restoreFloating()
@@ -161,7 +162,7 @@ func (f *firewall) Restore(ctx context.Context) (int, error) {
 	if g, is := filter.(guarded); is {
 		err = cmp.Or(g.keepLead(ctx), err)
 	}
-	err = cmp.Or(isolationErr, transitErr, guardErr, f.syncDocker(ctx), err)
+	err = cmp.Or(copiesErr, isolationErr, transitErr, guardErr, f.syncDocker(ctx), err)
 	if len(changes) > 0 {
 		err = cmp.Or(f.zone.follow(ctx, changes), err)
 	}

@@ -22,6 +22,9 @@ type Intent struct {
 	// IPv6 selects the address family for rules of the kinds Inbound and Confine; false means IPv4. Other kinds of rule
 	// take their family from the IP address that they contain.
 	IPv6 bool `json:"ipv6,omitempty"`
+	// Copy marks the nftables copy of a rule of the iptables backend. In iptables, another program's ACCEPT can come before our
+	// rules, but it cannot skip the copy. Only package kernel creates copies; see [Intent.NeedsCopy].
+	Copy bool `json:"-"`
 	// Policy selects the traffic that a rule of the kind Inbound accepts.
 	Policy Policy `json:"policy,omitempty"`
 	// Prefix is the source subnet, in a rule of the kind Hairpin or Masquerade.
@@ -178,6 +181,21 @@ func (i Intent) Guards() bool {
 	return false
 }
 
+// NeedsCopy reports whether the firewall rule decides which forwarded packets a bridge drops. With the iptables backend, such
+// a rule is repeated in nftables.
+func (i Intent) NeedsCopy() bool {
+	switch i.Kind {
+	case Inbound:
+		return i.Policy != Everything
+	case Confine, Allow, Separate, Open:
+		return true
+	}
+	return false
+}
+
+// copyPrefix begins the text of a rule whose field Copy is set.
+const copyPrefix = "copy of "
+
 // Restricts reports whether the firewall rule belongs to an ingress policy. Such rules are always implemented in
 // nftables, whichever firewall backend is in use.
 func (i Intent) Restricts() bool {
@@ -261,6 +279,11 @@ func (i Intent) Wildcard() bool { return i.Host.IsUnspecified() }
 // String returns the intent on one line, such as
 // "publish tcp 0.0.0.0:8080 to 172.18.0.2:80". ParseIntent reads it.
 func (i Intent) String() string {
+	if i.Copy {
+		i.Copy = false
+		return copyPrefix + i.String()
+	}
+
 	switch i.Kind {
 	case Inbound:
 		return fmt.Sprintf("inbound %s %s %s", family(i.IPv6), i.Link, i.Policy)

@@ -10,12 +10,14 @@ import (
 // ParseIntent parses the output of Intent.String, and rejects any other text. Backends store that text with an intent's
 // rules so that they can recognize them later.
 func ParseIntent(text string) (Intent, error) {
-	fields := strings.Fields(text)
+	original, isCopy := strings.CutPrefix(text, copyPrefix)
+	fields := strings.Fields(original)
 	if len(fields) == 0 {
 		return Intent{}, fmt.Errorf("intent %q: is empty", text)
 	}
 	p := &intentParser{fields: fields[1:]}
 	intent := p.intent(IntentKind(fields[0]))
+	intent.Copy = isCopy
 	if len(p.fields) > 0 {
 		p.fail("%d words too many", len(p.fields))
 	}

@@ -170,17 +170,22 @@ func (o Options) forward() chain {
 	for _, f := range families() {
 		c.rules = append(c.rules, static("accept established IPv"+f.suffix+" connections", f.is(), answers(), accept()).exceptFor(strict(f.suffix == ipv6)))
 	}
-	c.rules = append(c.rules,
-		static("check packets that conntrack considers invalid", invalid(), jump(chainUnknown)),
-		static("traffic within a bridge, and from trusted interfaces", links(), verdictMap(setPairs)))
+	c.rules = append(c.rules, static("check packets that conntrack considers invalid", invalid(), jump(chainUnknown)))
+	c.rules = append(c.rules, byBridge()...)
+	return c
+}
+
+// byBridge returns the rules that accept or drop a forwarded packet by the bridges that it comes from and goes to.
+func byBridge() []rule {
+	rules := []rule{static("traffic within a bridge, and from trusted interfaces", links(), verdictMap(setPairs))}
 	for _, f := range families() {
-		c.rules = append(c.rules,
+		rules = append(rules,
 			static("drop IPv"+f.suffix+" from bridges without outbound access",
 				f.is(), meta(expr.MetaKeyIIFNAME, register1), inSet(setConfine+f.suffix), drop()),
 			static("apply the bridge's inbound IPv"+f.suffix+" policy",
 				f.is(), meta(expr.MetaKeyOIFNAME, register1), verdictMap(setInbound+f.suffix)))
 	}
-	return c
+	return rules
 }
 
 // prerouting returns the chain that applies DNAT to incoming packets for the host's addresses. It skips loopback

@@ -3,8 +3,9 @@
 //
 // Filtering and NAT are in one table of family inet, which only this package touches. Two more tables, the guard
 // tables, ensure that containers send only from their own addresses. The tables for users' network policies exist only
-// while there are policies. The guard and policy tables are used with the iptables backend too. A few rules, and base
-// chains that have no other rules, are installed only while the host needs them.
+// while there are policies. The guard and policy tables are used with the iptables backend too, and the inet
+// guard table then repeats that backend's drops of forwarded packets. A few rules, and base chains that have no other
+// rules, are installed only while the host needs them.
 //
 // Publishing a port changes no rule. It adds an element to a named map or set, at a cost that does not grow with the
 // size of the ruleset. A range of ten thousand ports that is mapped one to one is also a single element. Each element's

@@ -46,8 +46,11 @@ func (o Options) layouts() []layout {
 	if o.Tables != FilterTable {
 		out = append(out, o.replies(), o.senders(), o.localGateways(), o.restrictions(), o.published(), o.egressFrames(), o.egressPackets())
 	}
+	if o.Tables == GuardTables {
+		out[0].addCopies(o)
+	}
 	if o.Group != 0 && !o.KeepPackets {
-		out[0].addClamp(o.Group) // the filter table or, beside iptables, the inet guard table
+		out[0].addClamp(o.Group, o.pastHandshake()) // the filter table or, beside iptables, the inet guard table
 	}
 	for i, l := range out {
 		out[i] = l.withCachedMark()

@@ -14,8 +14,10 @@ const chainMSS = "mss"
 
 // addClamp adds the rules that clamp the MSS of containers' routed connections to the route's MTU, in both directions. An
 // uplink may have a smaller MTU than a bridge, and drop longer packets without an ICMP error. The rules go into the table's
-// forward chain, which is added if necessary. A nat chain would not work, because it does not see the SYN-ACK.
-func (l *layout) addClamp(group uint32) {
+// forward chain. A nat chain would not work, because it does not see the SYN-ACK.
+//
+// The early rules come before the test for a SYN.
+func (l *layout) addClamp(group uint32, early []rule) {
 	clamp := match{
 		&expr.Rt{Key: expr.RtTCPMSS, Register: register1},
 		&expr.Byteorder{Op: expr.ByteorderHton, SourceRegister: register1, DestRegister: register1, Len: 2, Size: 2},
@@ -34,20 +36,22 @@ func (l *layout) addClamp(group uint32) {
 		static("clamp the MSS of published services on other bridges", mark(netstate.ServiceMark, netstate.ServiceMark), clamp),
 	}})
 	syn := static("fit the MSS of TCP handshakes to the route", transport(), equals(byte(netstate.TCP)), synFlag(), jump(chainMSS))
-	if i := slices.IndexFunc(l.chains, func(c chain) bool { return c.hook == nftables.ChainHookForward }); i >= 0 {
-		l.chains[i].rules = slices.Concat(pastHandshake(), []rule{syn}, l.chains[i].rules)
-		return
-	}
-	l.chains = append(l.chains, base("forward", nftables.ChainHookForward, priorityOffset(nftables.ChainPriorityMangle, 1), nftables.ChainTypeFilter, syn))
+	i := slices.IndexFunc(l.chains, func(c chain) bool { return c.hook == nftables.ChainHookForward })
+	l.chains[i].rules = slices.Concat(early, []rule{syn}, l.chains[i].rules)
 }
 
-// pastHandshake returns rules that accept established traffic early, so that most packets in the main table's forward chain
+// pastHandshake returns rules that accept established traffic early, so that most packets in the forward chain
 // skip the MSS clamp's test for a SYN. They accept only packets that the chain's later rules would accept anyway.
-func pastHandshake() []rule {
+func (o Options) pastHandshake() []rule {
 	const statusAssured = 1 << 2 // IPS_ASSURED
 	assured := all(bits(expr.CtKeySTATUS, statusAssured), accept())
+	bothFamilies := static("accept connections that are past their handshake", assured)
+	if o.Tables == GuardTables { // that table filters no established connection
+		return []rule{bothFamilies}
+	}
+
 	return []rule{
-		static("accept connections that are past their handshake", assured).exceptFor(needStrict4 | needStrict6),
+		bothFamilies.exceptFor(needStrict4 | needStrict6),
 		static("accept IPv4 connections that are past their handshake", families()[0].is(), assured).exceptFor(needStrict4),
 	}
 }

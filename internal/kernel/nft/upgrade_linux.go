@@ -54,6 +54,9 @@ func (f *Filter) entriesIn(tables []*nftables.Table) ([]entry, error) {
 			}
 		}
 	}
+	if f.options.Tables != GuardTables { // the host has left the iptables backend
+		maps.DeleteFunc(found, func(e entry, _ int) bool { return e.intent.Copy })
+	}
 	return slices.Collect(maps.Keys(found)), nil
 }
 
