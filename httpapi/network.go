@@ -194,6 +194,9 @@ type NetworkCreate struct {
 type NetworkUpdate struct {
 	// HostAccess lets processes running directly on any cluster host reach an overlay network.
 	HostAccess *bool `json:"host_access,omitempty"`
+	// TrustedHostInterfaces replaces the driver option com.docker.network.bridge.trusted_host_interfaces: the names, separated by
+	// colons, of the hosts' interfaces from which all ports of the network's containers are open. Empty means none.
+	TrustedHostInterfaces *string `json:"trusted_host_interfaces,omitempty"`
 }
 
 // IPAMConfig requests one address pool. The IPAM driver fills in empty fields. The JSON names are from the legacy API.

@@ -295,10 +295,10 @@ func checkIngressRanges(ranges []PortBinding) error {
 }
 
 // checkIngressAddress returns an error if a service's port cannot be published on b.HostIP. The address must be unset,
-// ::, 127.0.0.1, or a unicast address that is not link-local.
+// ::, 127.0.0.1, or a unicast address that is not link-local. [Network.CheckServicePorts] decides on 0.0.0.0.
 func (b PortBinding) checkIngressAddress() error {
 	switch a := b.HostIP; {
-	case !a.IsValid(), a == netip.IPv6Unspecified() && !b.Floating:
+	case !a.IsValid(), a.IsUnspecified() && !b.Floating:
 	case a.IsUnspecified():
 		return invalid("%s is the unspecified address; omit it to publish on all addresses", a)
 	case a == netip.AddrFrom4([4]byte{127, 0, 0, 1}):

@@ -15,6 +15,8 @@ const (
 	supersededEntry = "/superseded"
 	// nameClaimsEntry stands for Network.NameClaims.
 	nameClaimsEntry = "/names"
+	// trustedEntry stands for the option OptTrustedInterfaces.
+	trustedEntry = "/trusted-interfaces"
 	// maxDeletedPolicies is the number of deleted policies that a PolicyHistory remembers.
 	maxDeletedPolicies = 50
 )
@@ -83,6 +85,9 @@ func RecordPolicyChanges(previous, draft *Network, now time.Time) {
 	if !previous.NameClaims.Equal(draft.NameClaims) {
 		markChanged(nameClaimsEntry)
 	}
+	if previous.TrustedInterfaces() != draft.TrustedInterfaces() {
+		markChanged(trustedEntry)
+	}
 
 	draft.PolicyHistory = previous.PolicyHistory.withChanges(changes, draft)
 }
@@ -95,7 +100,7 @@ func (h PolicyHistory) withChanges(changes map[string]int64, n *Network) PolicyH
 
 	// List the deleted policies, oldest deletion first.
 	deleted := slices.DeleteFunc(slices.Sorted(maps.Keys(h.Changed)), func(name string) bool {
-		return name == hostAccessEntry || name == supersededEntry || name == nameClaimsEntry || n.Policy(name) != nil
+		return name == hostAccessEntry || name == supersededEntry || name == nameClaimsEntry || name == trustedEntry || n.Policy(name) != nil
 	})
 	slices.SortStableFunc(deleted, func(a, b string) int { return cmp.Compare(h.Changed[a], h.Changed[b]) })
 
@@ -136,6 +141,9 @@ func MergePolicies(own, stored *Network) (merged *Network, lost []string) {
 		case name == nameClaimsEntry && len(own.NameClaims) > 0 && !own.NameClaims.Equal(stored.NameClaims): // 0.10.0 kept only the entry
 			merged.NameClaims = own.NameClaims
 			lost = append(lost, "the owners of the names in network "+own.Name)
+		case name == trustedEntry && own.TrustedInterfaces() != stored.TrustedInterfaces():
+			merged.SetTrustedInterfaces(own.TrustedInterfaces())
+			lost = append(lost, "the trusted interfaces of network "+own.Name)
 		case p != nil:
 			merged.Policies = append(merged.Policies, *p)
 			lost = append(lost, "policy "+name+"."+own.Name)

@@ -275,9 +275,11 @@ func (p *planner) editNetwork(d *DeclaredNetwork, was *cnm.Network) {
 		p.refuse(d.Where, cnm.Forbidden, step, "%s: cannot be changed while the network exists; remove the network from the file, apply that, and apply this again", list(fixed))
 	default:
 		draft.Labels, draft.Attachable, draft.HostAccess, draft.Source = d.Labels, d.Attachable, d.HostAccess, p.sourceAfter(was.Source)
+		draft.SetTrustedInterfaces(d.TrustedInterfaces())
 	}
 	sameSources := slices.EqualFunc(was.Policies, policies, func(a, b cnm.Policy) bool { return a.Source == b.Source })
-	if len(changed) > 0 || !sameSources || draft.Source != was.Source || draft.HostAccess != was.HostAccess {
+	sameSettings := draft.Source == was.Source && draft.HostAccess == was.HostAccess && draft.TrustedInterfaces() == was.TrustedInterfaces()
+	if len(changed) > 0 || !sameSources || !sameSettings {
 		draft.Policies, draft.PolicyRevision = policies, was.PolicyRevision+1
 		draft.NumberPoliciesAmong(p.numbers)
 	} else if len(free) == 0 {

@@ -72,6 +72,11 @@ func (d *differences) labels(was, is map[string]string) {
 // compareNetworks returns the differences between two networks, split into immutable (fixed) and changeable (free)
 // properties.
 func compareNetworks(existing, declared *cnm.Network) (fixed, free differences) {
+	if existing.CanTrustInterfaces() {
+		free.add("trusted_host_interfaces", existing.TrustedInterfaces(), declared.TrustedInterfaces())
+		declared = new(*declared)
+		declared.SetTrustedInterfaces(existing.TrustedInterfaces())
+	}
 	for _, d := range netconfig.Differences(existing, declared) {
 		fixed = append(fixed, difference{what: d.Setting, was: d.Has, is: d.Wants})
 	}

@@ -68,6 +68,17 @@ func (c *Core) SetHostAccess(ctx context.Context, id string, on bool) error {
 	})
 }
 
+// SetTrustedInterfaces changes the option cnm.OptTrustedInterfaces on all hosts.
+func (c *Core) SetTrustedInterfaces(ctx context.Context, id, names string) error {
+	return c.setPolicies(ctx, id, false, func(draft *cnm.Network) error {
+		if draft.TrustedInterfaces() != names {
+			draft.SetTrustedInterfaces(names)
+			draft.PolicyRevision++
+		}
+		return nil
+	})
+}
+
 // EditPolicies passes a copy of a network's policies to edit, and replaces them with the result on all hosts.
 func (c *Core) EditPolicies(ctx context.Context, id string, edit func([]cnm.Policy) ([]cnm.Policy, error)) error {
 	return c.setPolicies(ctx, id, false, func(draft *cnm.Network) (err error) {
@@ -94,6 +105,7 @@ func (c *Core) TakePolicies(ctx context.Context, id string, read func(own *cnm.N
 			draft.Policies = stored.Policies
 			draft.Source = stored.Source
 			draft.HostAccess = stored.HostAccess
+			draft.SetTrustedInterfaces(stored.TrustedInterfaces())
 			draft.Superseded = stored.Superseded
 			draft.NameClaims = stored.NameClaims
 			draft.KeptNames = stored.KeptNames

@@ -22,7 +22,7 @@ func (e *Engine) IngressPorts(networkID, service string) []PortBinding {
 // yet.
 func (e *Engine) DeclaredPorts(networkID string) map[string][]PortBinding {
 	v := e.View()
-	return nodeport.PublishedPorts(v.EndpointsOf(networkID), cnm.PublishersOf(v, networkID))
+	return nodeport.PublishedPorts(v.Network(networkID), v.EndpointsOf(networkID), cnm.PublishersOf(v, networkID))
 }
 
 // WatchServicePorts calls onChange with the service ports that lead to each of this host's containers, by sandbox ID,

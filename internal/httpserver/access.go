@@ -26,6 +26,9 @@ func accessRoutes() []route {
 func (s *Server) updateNetwork(r *request) (any, error) {
 	in := r.body.(*httpapi.NetworkUpdate)
 	n, err := s.findNetwork(r.Context(), r.PathValue("network"))
+	if err == nil && in.TrustedHostInterfaces != nil {
+		err = s.engine.SetTrustedInterfaces(r.Context(), n, *in.TrustedHostInterfaces)
+	}
 	if err != nil || in.HostAccess == nil {
 		return nil, err
 	}

@@ -22,21 +22,23 @@ const hostAccessUsage = "let the processes of all hosts reach the overlay networ
 
 func (a *app) networkUpdateCommand() *cobra.Command {
 	var hostAccess bool
-	var assign, release string
+	var assign, release, trusted string
 	cmd := &cobra.Command{
 		Use: "update NETWORK", Short: "Change a network on all hosts",
 		Example: "  dnet network update --host-access app\n  dnet network update --host-access=false app\n" +
-			"  dnet network update --assign-name web=shop proxy",
+			"  dnet network update --trusted-host-interfaces wg0 app\n  dnet network update --assign-name web=shop proxy",
 		Args: exactly("NETWORK"), ValidArgsFunction: a.completeNetworks,
 	}
 
 	flags := cmd.Flags()
 	flags.BoolVar(&hostAccess, "host-access", false, hostAccessUsage)
+	flags.StringVar(&trusted, "trusted-host-interfaces", "", "open all ports of the network's containers to these interfaces of their host, as `NAME[:NAME...]`; empty for none")
 	flags.StringVar(&assign, "assign-name", "", "hand a service's name over to another Compose project, as `NAME=PROJECT`")
 	flags.StringVar(&release, "release-name", "", "free the name of a service that a Compose project no longer has, as `NAME=PROJECT`")
 
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
-		changes := slices.DeleteFunc([]string{"host-access", "assign-name", "release-name"}, func(flag string) bool { return !flags.Changed(flag) })
+		changes := slices.DeleteFunc([]string{"host-access", "trusted-host-interfaces", "assign-name", "release-name"},
+			func(flag string) bool { return !flags.Changed(flag) })
 		switch {
 		case len(changes) == 0:
 			return invalid("network", args[0], "nothing to change; see: dnet network update --help")
@@ -44,6 +46,8 @@ func (a *app) networkUpdateCommand() *cobra.Command {
 			return invalid("network", args[0], "make one change at a time")
 		case flags.Changed("host-access"):
 			return c.UpdateNetwork(ctx, args[0], httpapi.NetworkUpdate{HostAccess: &hostAccess})
+		case flags.Changed("trusted-host-interfaces"):
+			return c.UpdateNetwork(ctx, args[0], httpapi.NetworkUpdate{TrustedHostInterfaces: &trusted})
 		}
 
 		name, project, _ := strings.Cut(assign+release, "=")

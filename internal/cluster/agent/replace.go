@@ -102,6 +102,12 @@ func (a *Agent) compare(deleted, newer *cnm.Network) store.Replacement {
 	if newer.HostAccess && !deleted.HostAccess {
 		r.Added = append(r.Added, "host access")
 	}
+	if trusted := newer.TrustedInterfaces(); trusted != "" && trusted != deleted.TrustedInterfaces() {
+		r.Added = append(r.Added, "trusted interfaces")
+	}
+	if binding := deleted.DefaultBinding(); binding.IsValid() && binding != newer.DefaultBinding() {
+		r.Lost = append(r.Lost, "the default address of ports")
+	}
 	return r
 }
 

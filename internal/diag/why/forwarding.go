@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
@@ -88,7 +89,7 @@ func (fw firewallCheck) checkForwardRules(out string) bool {
 		fw.trace.addStep(diag.PlaceHost, "all traffic from the incoming interface is allowed", allowRule.String(), pass)
 	default:
 		fw.trace.dropByRule(diag.PlaceHost, describeRefusal(inbound.Policy), inbound.String(),
-			cmp.Or(fw.advisePublishedPort(), fw.accessAdvice(inbound.Policy), adviceListContainers))
+			cmp.Or(fw.advisePublishedPort(), fw.accessAdvice(inbound.Policy), adviceListContainers)+fw.adviseTrust())
 		return false
 	}
 	return true
@@ -137,6 +138,28 @@ func (fw firewallCheck) accessAdvice(policy netstate.Policy) string {
 
 	return fmt.Sprintf("publish the port when connecting the container: %s, or %s",
 		shellcmd.New("dnet run").Flag("--publish", port), shellcmd.New("dnet network connect").Flag("--publish", port))
+}
+
+// adviseTrust returns further advice for a packet from a link such as a VPN's: to have the destination's network trust that
+// link. It returns "" for a packet from a container or from the uplink.
+func (fw firewallCheck) adviseTrust() string {
+	ep, link := fw.Holder(fw.packet.destination), fw.packet.inLink
+	if ep == nil || fw.packet.container != nil || fw.Bridges[link] != nil {
+		return ""
+	}
+	n := fw.Networks[ep.NetworkID]
+	isUplink := link == diag.OtherLink || link == fw.likelyExternalLink() || link == fw.DefaultLink(false)
+	if n == nil || !n.CanTrustInterfaces() || isUplink {
+		return ""
+	}
+
+	names := strings.TrimPrefix(n.TrustedInterfaces()+":"+link, ":")
+	if sb := fw.Sandboxes[ep.SandboxID]; n.OneInterface() && cnm.ProjectOf(cnm.LabelsOf(ep, sb)) != "" { // up resets what the file lacks
+		return fmt.Sprintf("; or, to open all ports of the network to %s, set %s to %q in its driver_opts, and run: dnet compose up",
+			link, cnm.OptTrustedInterfaces, names)
+	}
+	return fmt.Sprintf("; or, to open all ports of the network to %s, run: %s",
+		link, shellcmd.New("dnet network update", n.Name).Flag("--trusted-host-interfaces", names))
 }
 
 // findOpenRule returns the firewall rule that allows traffic to the traced packet's destination address and port. The

@@ -21,12 +21,12 @@ const (
 	optName         = prefix + "bridge.name"
 	optMasquerade   = prefix + "bridge.enable_ip_masquerade"
 	optICC          = prefix + "bridge.enable_icc"
-	optHostBinding  = prefix + "bridge.host_binding_ipv4"
+	optHostBinding  = cnm.OptHostBinding
 	optDefault      = prefix + "bridge.default_bridge"
 	optInhibitIPv4  = prefix + "bridge.inhibit_ipv4"
 	optGatewayMode4 = prefix + "bridge.gateway_mode_ipv4"
 	optGatewayMode6 = prefix + "bridge.gateway_mode_ipv6"
-	optTrusted      = prefix + "bridge.trusted_host_interfaces"
+	optTrusted      = cnm.OptTrustedInterfaces
 	optSourceCheck  = prefix + "bridge.source_check"
 	optMTU          = prefix + "driver.mtu"
 	optIfacePrefix  = prefix + "container_iface_prefix"

@@ -20,15 +20,19 @@ func refuseBridgeOptions(options map[string]string) error {
 		case "bridge.enable_icc":
 			reason = "keep containers apart with dnet policy create"
 		case "bridge.host_binding_ipv4":
-			reason = "give the address with each published port"
+			reason = "add the option " + cnm.OptOneInterface + ", or give the address with each published port"
 		case "container_iface_prefix":
 			reason = "name each interface with the endpoint option com.docker.network.endpoint.ifname"
 		case "bridge.enable_ip_masquerade", "bridge.gateway_mode_ipv4", "bridge.gateway_mode_ipv6", "bridge.trusted_host_interfaces", "host_ipv4", "host_ipv6":
-			reason = "it concerns one host's gateway, so also connect the containers to a bridge network that has it"
+			reason = "it configures the network's gateway, so add the option " + cnm.OptOneInterface
 		default:
 			continue
 		}
-		return cnm.E("", cnm.Invalid, fmt.Errorf("option %q: not for overlay networks; %s", key, reason))
+		scope := "overlay networks"
+		if cnm.IsGatewayOption(key) {
+			scope += " with two interfaces"
+		}
+		return cnm.E("", cnm.Invalid, fmt.Errorf("option %q: not for %s; %s", key, scope, reason))
 	}
 	return nil
 }

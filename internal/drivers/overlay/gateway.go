@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -25,11 +26,35 @@ func parseOneInterface(decoder *label.Decoder, n *cnm.Network) bool {
 	return on
 }
 
-// asBridge returns the record of the bridge network that has n's ID and subnets, and default options.
+// asBridge returns the record of the bridge network that has n's ID, subnets and gateway options.
 func asBridge(n *cnm.Network) *cnm.Network {
 	out := *n
-	out.Driver, out.Options = "bridge", nil
+	out.Driver, out.Options = "bridge", maps.Clone(n.Options)
+	maps.DeleteFunc(out.Options, func(name, _ string) bool { return !cnm.IsGatewayOption(name) })
 	return &out
+}
+
+// withoutGatewayOptions returns n's options except those that [asBridge] passes to the bridge driver.
+func withoutGatewayOptions(n *cnm.Network) map[string]string {
+	if !n.OneInterface() {
+		return n.Options
+	}
+
+	own := maps.Clone(n.Options)
+	maps.DeleteFunc(own, func(name, _ string) bool { return cnm.IsGatewayOption(name) })
+	return own
+}
+
+// checkGatewayOptions has the bridge driver validate n's gateway options. A host otherwise reads them only for its first
+// container in the network.
+func (d *Driver) checkGatewayOptions(n *cnm.Network) error {
+	gateway := asBridge(n)
+	if len(gateway.Options) == 0 {
+		return nil
+	}
+
+	_, err := d.Bridge.Network(nil, gateway)
+	return err
 }
 
 // gatewayPart returns the bridge with its gateway, and the rules that keep the gateway apart from the tunnel.

@@ -2,6 +2,7 @@ package netconfig
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -42,13 +43,13 @@ func optionsOf(n *cnm.Network) []option {
 		mtu.defaultValue = "1500"
 		return append(append(common, mtu), bridgeOptions(n)...)
 	case "overlay":
-		return []option{
+		return append(gatewayOptions(n), []option{
 			mtu,
 			routes,
 			{name: cnm.OptEncrypted, normalize: normalizeFlag, defaultValue: "false"},
 			{name: cnm.OptOneInterface, normalize: normalizeBool, defaultValue: "false"},
 			{name: "multicast", normalize: normalizeBool, defaultValue: "false"},
-		}
+		}...)
 	case "macvlan":
 		return append(common, mtu,
 			option{name: "parent"},
@@ -92,6 +93,17 @@ func bridgeOptions(n *cnm.Network) []option {
 	}
 }
 
+// gatewayOptions describes the bridge driver's options that an overlay network takes. They have no legacy names there.
+func gatewayOptions(n *cnm.Network) (out []option) {
+	for _, o := range bridgeOptions(n) {
+		if n.OneInterface() && cnm.IsGatewayOption(o.name) {
+			o.alias = ""
+			out = append(out, o)
+		}
+	}
+	return out
+}
+
 // hasName reports whether key names the option. As in the drivers, only names without a dot are case-insensitive.
 func (o option) hasName(key string) bool {
 	if key == "" || strings.Contains(key, ".") { // an empty key must not match an empty alias
@@ -124,6 +136,14 @@ func effectiveOptions(n *cnm.Network, options map[string]string) map[string]stri
 			out[name] = value
 		}
 	}
+	return out
+}
+
+// GatewayOptions returns the gateway options ([cnm.IsGatewayOption]) among a bridge's or an overlay's driver options, in
+// their canonical spelling. It leaves out those that are set to their defaults.
+func GatewayOptions(options map[string]string) map[string]string {
+	out := effectiveOptions(&cnm.Network{Driver: "overlay", Options: map[string]string{cnm.OptOneInterface: "true"}}, options)
+	maps.DeleteFunc(out, func(name, _ string) bool { return !cnm.IsGatewayOption(name) })
 	return out
 }
 

@@ -77,9 +77,9 @@ type member struct {
 const four, six = 0, 1
 
 // PublishedPorts returns the ports that services and their backends publish, by the name of the service.
-func PublishedPorts(endpoints []*cnm.Endpoint, places cnm.Remotes) map[string][]cnm.PortBinding {
+func PublishedPorts(n *cnm.Network, endpoints []*cnm.Endpoint, places cnm.Remotes) map[string][]cnm.PortBinding {
 	ports := make(map[string][]cnm.PortBinding)
-	for _, s := range declared(nil, endpoints, places) {
+	for _, s := range declared(n, endpoints, places) {
 		if len(s.ports) > 0 {
 			ports[s.name] = s.ports
 		}
@@ -94,6 +94,7 @@ func declared(n *cnm.Network, endpoints []*cnm.Endpoint, places cnm.Remotes) (ou
 		if len(ports)+len(claims) == 0 {
 			return
 		}
+		ports = n.BindServicePorts(ports)
 		if byName[name] == nil {
 			byName[name] = &service{network: n, name: name, local: true}
 		}
