@@ -63,6 +63,8 @@ type Options struct {
 	// Strays returns the names of the containers that have service labels, but no network of the engine, and of those that
 	// have lost their endpoints; see runtimes.Strays. It may be nil.
 	Strays func(context.Context) (strays, detached []string, err error)
+	// CatchAllNetworks returns the names of Docker's networks of the plugin whose subnet Docker shows as 0.0.0.0/0. It may be nil.
+	CatchAllNetworks func(context.Context) ([]string, error)
 	// Inspect asks the runtime for the state of a container of this host. It may be nil.
 	Inspect func(context.Context, containerstate.Query) containerstate.Description
 	// RequestedPorts asks Docker for the host ports that a container was created with. It may be nil.

@@ -124,3 +124,19 @@ func TestServiceFollowsTheOwnerOfItsName(t *testing.T) {
 		}
 	})
 }
+
+func TestListCatchAllNetworks(t *testing.T) {
+	h := newHost(t)
+	h.serveAPI().replies.Store("/networks", `[
+		{"Name": "old", "Driver": "dnet", "EnableIPv4": true, "IPAM": {"Config": [{"Subnet": "0.0.0.0/0"}]}},
+		{"Name": "old6", "Driver": "dnet", "EnableIPv4": false, "IPAM": {"Config": [{"Subnet": "::/0"}]}},
+		{"Name": "new", "Driver": "dnet", "EnableIPv4": false, "IPAM": {"Config": null}},
+		{"Name": "local", "Driver": "dnet", "EnableIPv4": true, "IPAM": {"Config": [{"Subnet": "172.19.0.0/16"}]}},
+		{"Name": "before 28", "Driver": "dnet", "IPAM": {"Config": [{"Subnet": "0.0.0.0/0"}]}},
+		{"Name": "foreign", "Driver": "macvlan", "EnableIPv4": true, "IPAM": {"Config": [{"Subnet": "0.0.0.0/0"}]}}]`)
+
+	got, err := ListCatchAllNetworks(t.Context(), Options{Containers: NewContainers(h.socket), Plugin: "dnet"})
+	if want := []string{"old", "old6"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}

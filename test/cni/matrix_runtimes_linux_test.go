@@ -69,7 +69,7 @@ clean_up() { :; }
 `
 
 const connectDocker = `cli=docker
-docker network create -d dnet --ipam-driver null -o network=app app
+docker network create -d dnet --ipam-driver null -o com.docker.network.enable_ipv4=false -o network=app app
 network() { echo --network app --network-alias $2 $dns; }
 age() { [ -n "$dns" ] && echo old || echo current; }
 clean_up() {

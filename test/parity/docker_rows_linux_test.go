@@ -174,12 +174,12 @@ func optionTrials() []trial {
 		{rows: row, with: "one_interface", steps: create(dualStack + " <<|-o one_interface=true>>"), shows: "app goes out by IPv6", since: 27,
 			differs: "^-app lists", note: "Ports work, but Docker does not list them. Use `dnet port`."},
 	}
-	const gateway = "Docker's `docker_gwbridge` leads to the outside, with its own options. Add a bridge network that has this one."
+	const gateway = "Docker's `docker_gwbridge` leads to the outside, with its own options. Use `one_interface`."
 	for _, o := range [][3]string{
 		{"bridge.name", "own0", "The links of an overlay network cannot be configured."},
 		{"bridge.inhibit_ipv4", "true", "The links of an overlay network cannot be configured."},
 		{"bridge.enable_icc", "false", "Use a [policy](../guides/policies.md)."},
-		{"bridge.host_binding_ipv4", "127.0.0.1", "Give the address with each published port."},
+		{"bridge.host_binding_ipv4", "127.0.0.1", "Use `one_interface`, or give the address with each published port."},
 		{"container_iface_prefix", "lan", "Give each container an `interface_name`."},
 		{"bridge.enable_ip_masquerade", "false", gateway},
 		{"bridge.gateway_mode_ipv4", "routed", gateway},
@@ -215,7 +215,7 @@ func networkTrials() []trial {
 		{rows: "docker network disconnect --force", steps: run("-p 8080:80", "docker network disconnect --force net app"), names: "app", shows: "app is running"},
 		{rows: "docker network connect", with: "a container that has left its last network", steps: run("-p 8080:80", "docker network disconnect net app", "docker network connect net app"), shows: "outside reaches port 8080/tcp: app"},
 		{rows: "docker network inspect --verbose, --format", steps: here(`docker network inspect --verbose --format '{{range .Containers}}{{println .Name}}{{end}}{{range .IPAM.Config}}{{.Subnet}}{{end}}' net`), shows: "prints near",
-			differs: `^-prints (far|10.81.0.0/24)|^\+prints 0.0.0.0/0`, note: "Docker shows neither the subnet nor other hosts' containers. Use `dnet network inspect`."},
+			differs: `^-prints (far|10.81.0.0/24)|^\+prints 0.0.0.0/0`, note: "Docker shows neither [the subnet](docker.md#the-subnet-in-docker) nor other hosts' containers. Use `dnet network inspect`."},
 		{rows: "docker network ls --filter", steps: here("docker network ls --filter name=net --format '{{.Name}} {{.Scope}}'"), shows: "prints net local"},
 		{rows: "docker network rm", with: "a network in use", steps: run("", "docker network rm net"), shows: "fails"},
 		{rows: "docker network rm --force", steps: append([]step{{both, "create own; docker network rm --force own"}}, create("")...), shows: onOwn},

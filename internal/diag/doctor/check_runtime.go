@@ -123,6 +123,23 @@ func strayComplaints(ctx context.Context, o diag.Options) (out []complaint) {
 			"%v, so its containers cannot be started or stopped, and their health is not known", err))
 	} else if err != nil {
 		out = append(out, unchecked("service labels of containers on other networks: %v", err))
+	} else {
+		out = append(out, catchAllComplaints(ctx, o)...)
+	}
+	return out
+}
+
+// catchAllComplaints reports the networks whose subnet Docker shows as 0.0.0.0/0.
+func catchAllComplaints(ctx context.Context, o diag.Options) (out []complaint) {
+	if o.CatchAllNetworks == nil {
+		return nil
+	}
+
+	names, _ := o.CatchAllNetworks(ctx) // the caller reports a Docker that does not answer
+	for _, name := range names {
+		out = append(out, inform("replace it: for a project of dnet compose, run its down and then its up; otherwise remove Docker's network, "+
+			"and create it again with the option com.docker.network.enable_ipv4=false (for IPv6, with families=ipv4,ipv6 instead of --ipv6)",
+			"Docker's network %q: docker network inspect shows a subnet of all addresses, such as 0.0.0.0/0, so a script that trusts it trusts everyone", name))
 	}
 	return out
 }

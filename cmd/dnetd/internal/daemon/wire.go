@@ -97,6 +97,7 @@ func (d *daemon) diagOptions(s *session) diag.Options {
 	o.Strays = func(ctx context.Context) (strays, detached []string, _ error) {
 		return runtimes.Strays(ctx, containers)
 	}
+	o.CatchAllNetworks = func(ctx context.Context) ([]string, error) { return runtimes.ListCatchAllNetworks(ctx, containers) }
 	o.Inspect = func(ctx context.Context, q containerstate.Query) containerstate.Description {
 		return runtimes.ContainerState(ctx, containers, q)
 	}

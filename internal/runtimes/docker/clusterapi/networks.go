@@ -68,7 +68,12 @@ type networkDetails struct {
 
 type addressing struct {
 	Driver string
-	Config []struct{ Subnet netip.Prefix }
+	Config []pool
+}
+
+type pool struct {
+	Subnet  netip.Prefix
+	Gateway netip.Addr `json:",omitzero"`
 }
 
 type member struct {
@@ -83,7 +88,7 @@ func (n network) details() networkDetails {
 	}
 	maps.Copy(out.Labels, n.Labels)
 	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
-		out.IPAM.Config = append(out.IPAM.Config, struct{ Subnet netip.Prefix }{subnet.Pool.Prefix})
+		out.IPAM.Config = append(out.IPAM.Config, pool{subnet.Pool.Prefix, subnet.Gateway.Addr()})
 	}
 	return out
 }

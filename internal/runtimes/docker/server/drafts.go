@@ -56,7 +56,7 @@ func parseNetworkOptions(given map[string]any) (engine.Network, error) {
 		}
 	}
 	if all := []string{driverBridge, driverMacvlan, driverIPvlan}; !slices.Contains(all, n.Driver) {
-		return n, invalid("option %q: value %q: want %s; an overlay network also needs the option %s=NAME and --ipam-driver null",
+		return n, invalid("option %q: value %q: want %s; an overlay network also needs the option %s=NAME and --ipam-driver null -o com.docker.network.enable_ipv4=false",
 			optDriver, n.Driver, strings.Join(all, ", "), optNetwork)
 	}
 	if shim := n.Options[optHostShim]; shim != "" && !strings.EqualFold(shim, "false") {

@@ -22,6 +22,9 @@ const (
 	// optSubnet is the option that lists the dnet network's subnets, separated by commas. It is needed because Docker's
 	// null IPAM driver refuses --subnet.
 	optSubnet = "subnet"
+	// optFamilies is the option that lists the dnet network's address families, for a Docker network that has both turned off.
+	// Docker then has no pools, where its null IPAM driver would report 0.0.0.0/0 and ::/0.
+	optFamilies = "families"
 	// optAlias is an endpoint option that adds a DNS name for its container, since Docker passes no names to plugins.
 	optAlias = "alias"
 	// LabelNetwork is the endpoint label that holds Docker's ID for the endpoint's network. It is used on dnet networks

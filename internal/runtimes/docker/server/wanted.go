@@ -29,10 +29,12 @@ const rivalTime = 10 * time.Second
 // request. If its Driver field is set, the network is created when it does not exist.
 type wanted struct {
 	engine.Network
+	// families is the value of optFamilies, or its default if Docker has turned both families off. Otherwise it is empty.
+	families string
 }
 
 func parseWanted(r *protocol.CreateNetworkRequest) (wanted, error) {
-	want := wanted{engine.Network{EnableIPv4: true}}
+	want := wanted{Network: engine.Network{EnableIPv4: true}}
 	options, err := label.Texts(r.Options)
 	if err != nil {
 		return want, err
@@ -44,9 +46,17 @@ func parseWanted(r *protocol.CreateNetworkRequest) (wanted, error) {
 	}
 	for _, data := range slices.Concat(r.IPv4Data, r.IPv6Data) {
 		if pool, err := netip.ParsePrefix(data.Pool); data.Pool != "" && (err != nil || pool.Bits() != 0) {
-			return want, invalid("subnet %s: the addresses are those of network %q; add --ipam-driver null, and give a subnet only as the option %s=CIDR",
+			return want, invalid("subnet %s: the addresses are those of network %q; add --ipam-driver null -o com.docker.network.enable_ipv4=false, and give a subnet only as the option %s=CIDR",
 				data.Pool, want.Name, optSubnet)
 		}
+	}
+
+	hasOnlyIPv6Subnets := len(want.IPAM.IPv6) > 0 && len(want.IPAM.IPv4) == 0
+	if !want.EnableIPv4 && !want.EnableIPv6 && !hasOnlyIPv6Subnets {
+		want.families = cmp.Or(want.families, "ipv4")
+	}
+	if want.families != "" {
+		want.EnableIPv4, want.EnableIPv6 = strings.Contains(want.families, "ipv4"), strings.Contains(want.families, "ipv6")
 	}
 	want.EnableIPv6 = want.EnableIPv6 || len(want.IPAM.IPv6) > 0
 	return want, nil
@@ -63,6 +73,11 @@ func (w *wanted) set(key, text string) error {
 		w.Driver = text
 		if !pairs(text) {
 			return invalid("option %q: value %q: with the option %q, want %s or %s", key, text, optNetwork, driverBridge, driverOverlay)
+		}
+	case optFamilies:
+		w.families = text
+		if !slices.Contains([]string{"ipv4", "ipv6", "ipv4,ipv6"}, text) {
+			return invalid("option %q: value %q: want ipv4, ipv6 or ipv4,ipv6", key, text)
 		}
 	case optSubnet:
 		for subnet := range strings.SplitSeq(text, ",") {
@@ -109,10 +124,10 @@ func (w *wanted) check(n *engine.Network) error {
 func (w *wanted) ignored(n *engine.Network) string {
 	var all []string
 	if w.EnableIPv6 && !n.EnableIPv6 {
-		all = append(all, "--ipv6 has no effect, because the network has no IPv6 subnet")
+		all = append(all, w.spell("--ipv6", w.families)+" has no effect, because the network has no IPv6 subnet")
 	}
 	if !w.EnableIPv4 && n.EnableIPv4 {
-		all = append(all, "--ipv4=false has no effect, because the network has an IPv4 subnet")
+		all = append(all, w.spell("--ipv4=false", w.families)+" has no effect, because the network has an IPv4 subnet")
 	}
 	// Omitted settings matter only if the request names a driver. Without one, it merely refers to the existing network.
 	if kept := w.omitted(n); w.Driver != "" && len(kept) > 0 {
@@ -121,16 +136,24 @@ func (w *wanted) ignored(n *engine.Network) string {
 	return strings.Join(all, "; ")
 }
 
+// spell returns how the request would select address families: by Docker's flag, or by optFamilies if Docker has no pools.
+func (w *wanted) spell(flag, families string) string {
+	if w.families == "" {
+		return flag
+	}
+	return "-o " + optFamilies + "=" + families
+}
+
 // omitted returns the settings of an existing network that the request lacks, as flags of docker network create.
 func (w *wanted) omitted(n *engine.Network) (flags []string) {
 	if n.Internal && !w.Internal {
 		flags = append(flags, "--internal")
 	}
-	if n.EnableIPv6 && !w.EnableIPv6 {
-		flags = append(flags, "--ipv6")
+	if n.EnableIPv6 && !w.EnableIPv6 && (n.EnableIPv4 || w.families == "") {
+		flags = append(flags, w.spell("--ipv6", "ipv4,ipv6"))
 	}
 	if !n.EnableIPv4 && w.EnableIPv4 {
-		flags = append(flags, "--ipv4=false")
+		flags = append(flags, w.spell("--ipv4=false", "ipv6"))
 	}
 
 	requestedPools := slices.Concat(w.IPAM.IPv4, w.IPAM.IPv6)
@@ -142,6 +165,7 @@ func (w *wanted) omitted(n *engine.Network) (flags []string) {
 	}
 
 	options, defaults := netconfig.SplitOptions(n)
+	delete(options, cnm.OptTrustedInterfaces)              // dnet network update sets it
 	if value, found := defaults[cnm.OptEncrypted]; found { // without the option, the network would count as plaintext
 		options[cnm.OptEncrypted] = value
 	}
