@@ -101,6 +101,10 @@ func (f *Fleet) WithMergedHost(p *project.Project, filter ContainerFilter, use f
 		config.KeepsHostOrder = true
 	case ForDockerClient:
 		config.Local = dialer(dialLocalDocker).newTransport(f.newHost("local"))
+		config.FindNetwork = func(ctx context.Context, name string) httpapi.Network {
+			n, _ := f.Daemon.Network(ctx, name) // the rest of Docker's answer is still of use
+			return n
+		}
 	}
 	for _, h := range f.ListLocalFirst() {
 		transport := signalGate{host: h, withdrawer: f.withdrawer}

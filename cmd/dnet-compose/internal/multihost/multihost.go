@@ -45,6 +45,8 @@ type Config struct {
 	HostsOf func(container string) []string
 	// Hides reports whether a container is left out of lists.
 	Hides func(host string, labels map[string]string) bool
+	// FindNetwork returns the dnet network with a name, or the zero value. Without it, networks cannot be inspected.
+	FindNetwork func(ctx context.Context, name string) httpapi.Network
 	// Committed is called when a host has created an image from a container.
 	Committed func(host string)
 }
@@ -146,6 +148,8 @@ func (d *Docker) route(r *http.Request) (*http.Response, error) {
 	switch {
 	case kind == "containers" && reference != "" && hasAction:
 		return d.sendToContainer(r, reference, action)
+	case kind == "networks" && reference != "" && action == "" && r.Method == http.MethodGet && d.config.FindNetwork != nil:
+		return d.inspectNetwork(r)
 	case kind == "exec" && action != "":
 		return d.sendToExec(r, reference)
 	}

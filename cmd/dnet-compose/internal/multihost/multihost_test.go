@@ -2,11 +2,13 @@ package multihost
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -14,6 +16,8 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/util/faketime"
+
+	"github.com/docker/libnetwork/httpapi"
 )
 
 // fakeDocker answers like Docker, but ignores filters. It replies to other requests with its name and their path.
@@ -43,6 +47,8 @@ func (f *fakeDocker) RoundTrip(r *http.Request) (*http.Response, error) {
 		body = fmt.Sprintf(`{"Name":%q}`, f.name)
 	case route == "/volumes":
 		body = fmt.Sprintf(`{"Volumes":[{"Name":"shared"},{"Name":%q}]}`, f.name)
+	case strings.HasPrefix(route, "/networks/"):
+		body = fmt.Sprintf(`{"Driver":%q,"Options":{"network":"shop"},"IPAM":{"Driver":"null","Config":null}}`, strings.TrimPrefix(route, "/networks/"))
 	case route == "/events":
 		body = f.events
 	case strings.HasSuffix(route, "/exec"):
@@ -239,4 +245,16 @@ func TestPortsOfServices(t *testing.T) {
 		`{"IP":"::","PrivatePort":63,"PublicPort":53,"Type":"udp"},{"IP":"::","PrivatePort":64,"PublicPort":54,"Type":"udp"},`+
 		`{"PrivatePort":9,"Type":"tcp"}]`)
 	expect(t, d, "GET /containers/site/json", `"80/tcp":[{"HostIp":"0.0.0.0","HostPort":"8080"}]`)
+}
+
+func TestNetworkShowsItsSubnets(t *testing.T) {
+	d, _, _ := newSite()
+	d.config.FindNetwork = func(_ context.Context, name string) httpapi.Network {
+		subnets := map[string][]httpapi.Subnet{"shop": {{Pool: netip.MustParsePrefix("172.16.4.0/22"), Gateway: netip.MustParseAddr("172.16.4.1")}}}
+		return httpapi.Network{EnableIPv4: true, Subnets: subnets[name]}
+	}
+
+	expect(t, d, "GET /v1.48/networks/dnet", `"EnableIPv4":true`, `"IPAM":{"Config":[{"Subnet":"172.16.4.0/22","Gateway":"172.16.4.1"}],"Driver":"null"}`)
+	expect(t, d, "GET /networks/bridge", `"Config":null`)
+	expect(t, d, "DELETE /networks/dnet", "403")
 }

@@ -2,7 +2,6 @@ package netplan
 
 import (
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -11,17 +10,66 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/netconfig"
 )
 
-// Docker's setting default-network-opts can restrict all bridge networks of a host, and it does not apply to overlays.
-// This file keeps a project from losing those restrictions.
+// This file keeps a project from losing the options of Docker's bridge, which come from the Compose file or from dockerd's
+// default-network-opts. Package override chooses those that an overlay takes.
 
-const optHostBinding, optICC = project.BridgePrefix + "host_binding_ipv4", project.BridgePrefix + "enable_icc"
+const optICC = project.BridgePrefix + "enable_icc"
 
-// checkBridgeDefaults refuses to turn a network into an overlay if a host's default-network-opts restrict it, because
-// the overlay would ignore them. If the network is an overlay already, it only warns.
+// checkGatewayOptions compares an overlay's gateway options with the Compose file's. It plans a change of the trusted
+// interfaces, and refuses any other difference.
+func (p *Planner) checkGatewayOptions(key string) {
+	declared, choice := p.project.Model.Networks[key], p.overrides.Interfaces[key]
+	if declared.Internal || (choice.Exists && p.Kind == plan.Restore) { // a rollback leaves the networks as they are
+		return
+	}
+
+	has, wants := p.overrides.Gateways[key], netconfig.GatewayOptions(declared.DriverOpts)
+	if trusted := has[cnm.OptTrustedInterfaces]; trusted != "" && !choice.Exists {
+		p.Note("network %q trusts %s, which reaches all ports of its containers, also the unpublished ones", key, trusted)
+	}
+
+	canUpdate := choice.Exists && choice.One && !p.AsksPreviousRelease()
+	for _, option := range slices.Concat(lists.SortedKeys(wants), lists.SortedKeys(has)) {
+		mayBeDefault := slices.ContainsFunc(p.Hosts, func(h *survey.Facts) bool { return h.DefaultsOf(declared.Name)[option] != "" })
+		_, inFile := declared.DriverOpts[option]
+
+		// An existing network may stay as it is if that is no more open than the file asks for.
+		isOpen := has[option] != "" && !project.IsRestrictiveOption(option, has[option])
+		mayStay := choice.Exists && !isOpen && !project.IsRestrictiveOption(option, wants[option])
+
+		switch {
+		case has[option] == wants[option], !inFile && mayBeDefault:
+		case option == cnm.OptTrustedInterfaces && canUpdate:
+			if p.Kind == plan.Deploy {
+				lists.AddOnce(&p.updates, plan.TrustInterfaces{Network: declared.Name, Names: wants[option]})
+			}
+		default:
+			p.WarnOrRefuse(mayStay, "network %q cannot get %s=%q, because %s", key, option, declared.DriverOpts[option], p.explainFixedOption(key))
+		}
+	}
+}
+
+// explainFixedOption says why an overlay cannot get another value of a gateway option, and what to do.
+func (p *Planner) explainFixedOption(key string) string {
+	switch {
+	case !p.overrides.HasOneInterface(key):
+		return fmt.Sprintf("it has two interfaces; remove that option; or add to %s: network %s: %s; "+
+			"or, to keep a bridge on each host: network %[2]s: local", p.project.FileName(), key, cnm.OptOneInterface)
+	case p.FindPreviousRelease() != "":
+		return p.FindPreviousRelease() + " runs an earlier release of dnet; upgrade that host first"
+	}
+	return "it exists with another value, which cannot change while it is in use; first run: " + p.Command("down")
+}
+
+// checkBridgeDefaults refuses to turn a network into an overlay if a host's default-network-opts restrict it, and
+// the overlay does not take them. If the network is an overlay already, it only warns.
 func (p *Planner) checkBridgeDefaults(h *survey.Facts, key string) {
 	declared := p.project.Model.Networks[key]
 	existing, exists := h.FindNetwork(declared.Name)
@@ -31,22 +79,22 @@ func (p *Planner) checkBridgeDefaults(h *survey.Facts, key string) {
 			"give the login sudo there; or, if there are none, set %s to \"true\" in the driver_opts of network %q", h.Name, optICC, key)
 	}
 
-	// An existing bridge keeps the defaults from the time of its creation.
-	options := map[string]string{}
-	maps.Copy(options, h.BridgeDefaults)
-	if existing.Driver == project.DriverBridge {
-		maps.Copy(options, existing.Options)
-	}
-
+	options := h.DefaultsOf(declared.Name)
 	for _, option := range lists.SortedKeys(options) {
-		if _, inFile := declared.DriverOpts[option]; inFile { // the file's value overrides the default
+		value := options[option]
+		effective := netconfig.GatewayOptions(options)[option]
+		isTaken := effective != "" && p.overrides.Gateways[key][option] == effective
+		if _, inFile := declared.DriverOpts[option]; inFile || isTaken { // the file's value overrides the default
 			continue
 		}
 
 		// A default address for ports is checked for each port. An internal network publishes none.
-		value := options[option]
-		if option == optHostBinding && project.IsRestrictiveOption(option, value) && !declared.Internal {
+		switch {
+		case effective == "" || declared.Internal:
+		case option == cnm.OptHostBinding:
 			p.checkDefaultBinding(h, key, value)
+		case hostUsesNetwork && !project.IsRestrictiveOption(option, value):
+			p.Note("network %q does not take the default %s=%s of Docker on %s; set it in the network's driver_opts", key, option, value, h.Name)
 		}
 
 		// Any other restriction concerns the whole network, on the hosts that will use it or have it as a bridge now.
@@ -57,7 +105,7 @@ func (p *Planner) checkBridgeDefaults(h *survey.Facts, key string) {
 		}
 
 		isConverted := existing.Driver == project.DriverPlugin
-		p.WarnOrRefuse(isConverted, "network %q: Docker on %s has the default %s=%s, which an overlay cannot obey; "+
+		p.WarnOrRefuse(isConverted, "network %q: Docker on %s has the default %s=%s, which this overlay cannot take; "+
 			"to do without it, set that option to %q in the network's driver_opts; "+
 			"to keep a bridge on each host, add to %s: network %[1]s: local",
 			key, h.Name, option, value, unrestricted, p.project.FileName())
@@ -87,7 +135,7 @@ func unrestrictedValue(n types.NetworkConfig, option, value string) string {
 }
 
 // checkDefaultBinding refuses the ports on a network that name no host address. The host's Docker binds them to the
-// given default address, but an overlay would open them on all addresses. If they are open already, it only warns.
+// given default address, but this overlay would open them on all addresses. If they are open already, it only warns.
 func (p *Planner) checkDefaultBinding(h *survey.Facts, key, address string) {
 	for _, name := range p.Services {
 		s := p.project.Services[name]
@@ -116,8 +164,8 @@ func (p *Planner) checkDefaultBinding(h *survey.Facts, key, address string) {
 		hostSide := net.JoinHostPort(address, first.Published)
 		example := fmt.Sprintf("%s:%d/%s", hostSide, first.Target, project.HostPortOf(first).Protocol)
 		p.WarnOrRefuse(areAllOpen, "service %q: Docker on %s binds ports to %s by default, "+
-			"but on an overlay they are open "+
-			"on all addresses; give each of its ports an address, as in %q, or 0.0.0.0 to open it",
+			"but this overlay cannot take that default; "+
+			"give each of its ports an address, as in %q, or 0.0.0.0 to open it",
 			name, h.Name, address, example)
 	}
 }

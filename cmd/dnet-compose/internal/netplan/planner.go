@@ -22,6 +22,8 @@ type Planner struct {
 	Bridges map[string][]survey.Network
 	// joins gives the hosts the external overlays that they lack.
 	joins []plan.JoinNetwork
+	// updates changes the overlays that exist.
+	updates []plan.TrustInterfaces
 }
 
 // New returns a planner for one command.

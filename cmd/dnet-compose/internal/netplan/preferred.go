@@ -10,7 +10,6 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
-	"github.com/docker/libnetwork/internal/util/release"
 )
 
 // This file chooses the subnets of the networks that the Compose file gives none.
@@ -24,17 +23,12 @@ const (
 	smallestSubnet = 24
 	// mostCandidates limits the subnets that are tried in one pool.
 	mostCandidates = 64
-	// subnetsRelease is the first release whose daemon reads httpapi.NetworkCreate.PreferredSubnets, and keeps
-	// docker_gwbridge away from the overlays' subnets.
-	subnetsRelease = "0.11.0"
 )
 
 // listPreferredSubnets returns the subnets that a new overlay should get, best first: that of the bridge which it replaces,
 // the one that it had before "down", and those of a pool. The daemon takes the first that is free.
 func (p *Planner) listPreferredSubnets(key string, create httpapi.NetworkCreate) []netip.Prefix {
-	isOlder := func(h httpapi.Host) bool { return h.Self && release.IsKnownBefore(h.Release, subnetsRelease) }
-	canPrefer := p.Cluster.IsWritable() && !slices.ContainsFunc(p.Cluster.Hosts, isOlder)
-	if !canPrefer || !p.project.ConvertsToOverlay(key) || p.clusterNetwork(create.Name) != nil {
+	if !p.Cluster.IsWritable() || !p.project.ConvertsToOverlay(key) || p.clusterNetwork(create.Name) != nil {
 		return nil
 	}
 

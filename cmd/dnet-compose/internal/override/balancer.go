@@ -27,13 +27,9 @@ func (o *Set) BalancerOf(s types.ServiceConfig) (name string, publishes bool) {
 	if name == "" {
 		name = o.chooseBalancerName(s.Name, overlayKeys)
 	}
-	isReachableFromOutside := slices.ContainsFunc(overlayKeys, func(key string) bool {
-		return !o.project.Model.Networks[key].Internal
-	})
-
 	userPublishes := s.Labels[project.LabelPublish] != ""
 
-	return name, isReachableFromOutside && !userPublishes
+	return name, slices.ContainsFunc(overlayKeys, o.publishesOnHost) && !userPublishes
 }
 
 // chooseBalancerName names the dnet service of a Compose service on some overlay networks. It avoids the plain name on

@@ -49,7 +49,7 @@ volumes: {data: , cache: }`
 	first, second := merged(t, file, p, "h1"), merged(t, file, p, "h2")
 
 	front, back := second.Networks["front"], second.Networks["back"]
-	projecttest.Prints(t, "front", fmt.Sprint(front.Driver, front.DriverOpts, front.Labels), "dnetmap[driver:overlay multicast:true network:app_front one_interface:true] map[key:hunter2]")
+	projecttest.Prints(t, "front", fmt.Sprint(front.Driver, front.DriverOpts, front.Labels), "dnetmap[com.docker.network.enable_ipv4:false driver:overlay families:ipv4 multicast:true network:app_front one_interface:true] map[key:hunter2]")
 	projecttest.Prints(t, "back", fmt.Sprintf("%t %s %s %v", back.Internal, back.DriverOpts["subnet"], back.Ipam.Driver, back.Ipam.Config), "true 10.1.0.0/24,fd00::/64 null []")
 	fixed, own := p.NetworkOf("back", false)
 	projecttest.Prints(t, "the ranges", fmt.Sprint(own, fixed.IPv4Conf, fixed.IPv6Conf, fixed.DriverOpts),

@@ -2,8 +2,10 @@ package plan
 
 // JoinNetwork creates the network by which a host's Docker uses an existing overlay of the cluster.
 type JoinNetwork struct {
-	Host, Name           string
-	Internal, EnableIPv6 bool
+	Host, Name                       string
+	Internal, EnableIPv4, EnableIPv6 bool
+	// HasPools is true for a host whose plugin needs Docker to have address pools.
+	HasPools bool
 }
 
 // Describe implements Action.

@@ -8,6 +8,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/projecttest"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/surveytest"
+	"github.com/docker/libnetwork/cmd/internal/version"
 )
 
 // deployOverlay gives a host the project's default network, as up creates it.
@@ -20,7 +21,8 @@ func TestBridgeDefaults(t *testing.T) {
 	const optICC = project.BridgePrefix + "enable_icc"
 	const opens = `service "db": Docker on b binds ports to 127.0.0.1 by default`
 	const isolates = `network "default": Docker on b has the default com.docker.network.bridge.`
-	fresh := func(*surveytest.Site) {}
+	// An overlay takes no default while a host runs the previous release. TestGatewayOptions has those that it takes.
+	fresh := func(s *surveytest.Site) { s.Cluster.Hosts[2].Release = version.Previous }
 	deployedAt := func(address string) func(*surveytest.Site) {
 		return func(s *surveytest.Site) {
 			deployOverlay(s.B)

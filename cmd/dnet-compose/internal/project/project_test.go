@@ -98,7 +98,7 @@ networks: {back: {internal: true}}`)
 }
 
 func TestRestrictedBridgeIsNotOpened(t *testing.T) {
-	for _, option := range []string{`enable_icc: "false"`, `enable_ip_masquerade: "0"`, "host_binding_ipv4: 127.0.0.1"} {
+	for _, option := range []string{`enable_icc: "false"`, `enable_icc: "0"`} {
 		project := projecttest.Load(t, "services: {web: {image: x}}\nnetworks: {default: {driver_opts: {com.docker.network.bridge."+option+"}}}")
 		if _, err := New(project, "h1"); err == nil || !strings.Contains(err.Error(), "network default: local") {
 			t.Errorf("%s: got %v", option, err)
