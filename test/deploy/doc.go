@@ -60,6 +60,9 @@
 // order along depends_on, and what clients get. "stop" and "down" must do exactly what their dry run has named. Only the
 // differences in docs/reference/compose.md are allowed, and a test keeps that table equal to its own.
 //
+// TestContainerSeesDockersBridge and TestHostSeesDockersBridge compare one host's network in the same way: what a container sees,
+// and who reaches it from each of the host's links after other programs have added their firewall rules.
+//
 // "make test" plays one short sequence. "make long ONLY=deploy-compare" plays three new seeds at each commit, which choose the
 // placement, the conditions and the commands. Every third runs from a machine outside the cluster. TestHelpOfCompose fails
 // if Compose's help has a command or flag that "dnet compose" neither accepts nor refuses with a reason.
