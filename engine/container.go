@@ -82,7 +82,7 @@ type Cmd struct {
 // host name, /etc/hosts and /etc/resolv.conf. It shares the host's other files. The process is killed when ctx is done.
 //
 // The process keeps the caller's capabilities, with which it could leave the container. For a program that you do not
-// trust, set SysProcAttr.Credential.
+// trust, set SysProcAttr.Credential. If the caller has them only through [Rootless], the process never gets them.
 func (c *Container) Command(ctx context.Context, name string, args ...string) *Cmd {
 	command := c.impl.Command(ctx, name, args...)
 	return &Cmd{command.Cmd, command}

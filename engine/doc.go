@@ -27,6 +27,8 @@
 // A [Container] is a network stack, called a [Sandbox], with one [Endpoint] in each of its networks.
 // Networks and containers outlive the process, and the next engine that opens the same data directory restores them.
 //
+// The engine needs root, unless the program first calls [Rootless].
+//
 // All methods are safe for concurrent use, and return copies. A context limits how long a method waits for other
 // operations and for plugins; it does not interrupt a rollback. Test errors with [errors.Is] and an [ErrorKind].
 package engine

@@ -35,7 +35,7 @@ func TestOpenWithoutPrivileges(t *testing.T) {
 	var err error
 	fixture.OK(t, kerneltest.WithoutCapabilities(func() { _, err = engine.Open(t.Context(), config) }))
 
-	if !errors.Is(err, engine.Forbidden) || !strings.Contains(err.Error(), "needs root") {
+	if !errors.Is(err, engine.Forbidden) || !strings.Contains(err.Error(), "call engine.Rootless") {
 		t.Errorf("got %v, want Forbidden with advice", err)
 	}
 	if left, _ := os.ReadDir(config.DataDir); len(left) > 0 {

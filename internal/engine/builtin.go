@@ -34,7 +34,6 @@ import (
 	"github.com/docker/libnetwork/internal/feature/swarm"
 	"github.com/docker/libnetwork/internal/ipams/builtin"
 	"github.com/docker/libnetwork/internal/ipams/null"
-	"github.com/docker/libnetwork/internal/kernel/rootless"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/portmap"
 	"github.com/docker/libnetwork/internal/registry"
@@ -129,7 +128,7 @@ func (e opening) setServiceFeatures(ctx context.Context) {
 	e.service = service.New(service.Options{Core: e.core, Container: e.host.Container(), Watching: e.Shared != nil && !e.Config.Transient, Log: e.log})
 	e.swarm = swarm.New(swarm.Options{Core: e.core, Drivers: e.providers, Attach: e.attach, Container: e.host.Container(), Log: e.log})
 	e.nodeport = nodeport.New(nodeport.Options{
-		Core: e.core, Drivers: e.providers, Ports: e.ports, Sockets: e.host.Ports(), Underlay: e.Agent.Underlay, Rootless: rootless.Active(),
+		Core: e.core, Drivers: e.providers, Ports: e.ports, Sockets: e.host.Ports(), Underlay: e.Agent.Underlay, Rootless: e.Config.isRootless(),
 		Mask: cmp.Or(e.Config.ServiceMask, defaultServiceMask), Arrivals: e.host.Ports().Arrivals, Log: e.log,
 	})
 	failover := floating.Options{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/enter"
+	"github.com/docker/libnetwork/internal/kernel/rootless"
 )
 
 // Cmd is an exec.Cmd that runs in a container's network namespace. Use it like an exec.Cmd, and start it with its own
@@ -24,16 +25,22 @@ type Cmd struct {
 // Command returns a command that runs a host executable in the container's network namespace, with the container's
 // /etc/hosts, /etc/resolv.conf and /sys/class/net, and with the name of [WithHostname] if there is one. It shares everything
 // else, such as files and processes, with the host. As with exec.CommandContext, the process is killed if ctx is done
-// first. It requires Linux and root.
+// first. It requires Linux.
 //
 // The process runs as root with the caller's capabilities, so it could leave its namespace and its policies. For a program
 // that you do not trust, set SysProcAttr.Credential. With SysProcAttr.Chroot, the container's two files cover those of the
 // new root directory, which must have them, even if empty.
+//
+// In a rootless program the process gets a user namespace of its own instead, and does not see the engine's directories.
 func (c *Container) Command(ctx context.Context, name string, args ...string) *Cmd {
 	sb := c.Sandbox()
 	cmd := &Cmd{Cmd: exec.CommandContext(ctx, name, args...), at: enter.Place{
 		Namespace: c.engine.Key(sb), Hostname: sb.Hostname, Files: make(map[string]string),
 	}}
+	if config := &c.engine.Config; config.rootlessProgram {
+		cmd.at.Confined = true
+		cmd.at.Hidden = append(rootless.RuntimeDirs(), config.ExecRoot, config.StorePath, config.DataDir)
+	}
 	for target, source := range map[string]string{"/etc/hosts": sb.HostsPath, "/etc/resolv.conf": sb.ResolvConfPath} {
 		if source != "" {
 			cmd.at.Files[target] = source

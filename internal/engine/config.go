@@ -37,6 +37,10 @@ type Config struct {
 	ExecRoot string
 	// HostNamespace is the path of the network namespace to treat as the host. Empty means the process's own.
 	HostNamespace string
+	// rootlessProgram is set in a program whose privileges come from Rootless. Its commands are confined.
+	rootlessProgram bool
+	// privateHost makes the engine create HostNamespace, and connect it to the machine's network with pasta.
+	privateHost bool
 	// StorePath is the path of the store file. Empty means a file in DataDir.
 	StorePath string
 	// Store, if not nil, holds the records instead of the file at StorePath.

@@ -37,6 +37,7 @@ import (
 	"github.com/docker/libnetwork/internal/feature/service/nodeport"
 	"github.com/docker/libnetwork/internal/feature/swarm"
 	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/kernel/rootless"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/portmap"
 	"github.com/docker/libnetwork/internal/registry/providers"
@@ -112,6 +113,7 @@ type Engine struct {
 	core   *core.Core
 	Outbox *outbox.Outbox
 	paths  attach.Paths
+	uplink *rootless.Uplink // nil unless the host is a rootless program's private namespace
 
 	providers *providers.Set
 	Agent     *agent.Agent
@@ -205,6 +207,7 @@ func (e *Engine) Close() {
 		e.Naming.Stop()
 	}
 	closing("the kernel's sockets", e.host.Close)
+	closing("the uplink", e.uplink.Close)
 	closing("the store", e.Store.Close)
 	if e.Config.Shared != nil {
 		closing("the global-scope store", e.Config.Shared.Close)

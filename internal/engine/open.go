@@ -18,7 +18,6 @@ import (
 	"github.com/docker/libnetwork/internal/feature/dns"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/nokernel"
-	"github.com/docker/libnetwork/internal/kernel/rootless"
 	"github.com/docker/libnetwork/internal/legacy/setkey"
 	"github.com/docker/libnetwork/internal/plugin"
 	"github.com/docker/libnetwork/internal/registry"
@@ -49,7 +48,7 @@ func Open(ctx context.Context, config Config) (*Engine, error) {
 		return nil, err
 	}
 
-	settings.Rootless = rootless.Active()
+	settings.Rootless = config.isRootless()
 	if config.Firewall == kernel.NoFirewall {
 		settings.NoFilter4, settings.NoFilter6 = true, true
 	}
@@ -110,20 +109,24 @@ func (e opening) open(ctx context.Context, settings bridge.Config) (err error) {
 	if e.host != nil {
 		return nil
 	}
+	if err := e.startUplink(ctx); err != nil {
+		return errors.Join(err, e.Store.Close())
+	}
+
 	ready := readyNamespaces
 	if e.Config.Transient {
 		ready = 0
 	}
 	e.host, err = kernel.Open(kernel.Options{
 		Ready: ready, WireGuard: registry.Encryption(),
-		HostNamespace: e.Config.HostNamespace, Instance: ShortID(e.id), Log: e.log,
+		HostNamespace: e.Config.HostNamespace, PrivateHost: e.Config.privateHost, Instance: ShortID(e.id), Log: e.log,
 		Firewall: kernel.FirewallOptions{
 			Backend: e.Config.Firewall, AcceptMark: e.Config.AcceptMark, AcceptMask: e.Config.AcceptMask,
 			LoopbackProxied: settings.UserlandProxy, Transient: e.Config.Transient, ConnectionLimit: e.Config.ConntrackLimit,
 		},
 	})
 	if err != nil {
-		return errors.Join(err, e.Store.Close())
+		return errors.Join(err, e.uplink.Close(), e.Store.Close())
 	}
 	return nil
 }

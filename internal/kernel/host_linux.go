@@ -32,6 +32,8 @@ type host struct {
 	prober       prober
 	sysctls      sysctl.Root
 	log          *slog.Logger
+	// machineSocket creates a socket in the machine's network namespace. It is nil unless the host is rootless.
+	machineSocket socketCall
 	// wireGuard configures the host's WireGuard links. It is nil in a binary built without encryption.
 	wireGuard WireGuard
 	// openWireGuard opens a client that configures the WireGuard links in a given network namespace. The field is nil
@@ -87,7 +89,7 @@ func Open(options Options) (Host, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	h := &host{
 		mark: markPrefix + options.Instance + " ", group: rtnl.GroupOf(options.Instance), path: options.HostNamespace,
-		addrProtocol: keepsAddrProtocol(), reaper: newReaper(),
+		addrProtocol: keepsAddrProtocol(), reaper: newReaper(), machineSocket: machineSocket(options),
 		ctx: ctx, cancel: cancel, open: make(map[string]*openNamespace), log: options.Log,
 		wireGuardKind: netstate.WireGuard, probeESP: probeESP,
 	}

@@ -152,6 +152,9 @@ type WireGuard interface {
 type Options struct {
 	// HostNamespace is the path of the network namespace to treat as the host. Empty means the process's own.
 	HostNamespace string
+	// PrivateHost says that HostNamespace belongs to a rootless program. Published ports are then bound in the process's
+	// own network namespace, and a name server on the loopback is asked there.
+	PrivateHost bool
 	// Instance distinguishes several users of this library on one host: 1 to 64 letters, digits, '-' or '_'. It is
 	// written into the alias of each link, so that an instance never mistakes another's links for its own.
 	Instance string

@@ -15,7 +15,6 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/errno"
 	"github.com/docker/libnetwork/internal/kernel/nft"
-	"github.com/docker/libnetwork/internal/kernel/rootless"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -33,8 +32,8 @@ func (p ports) Bind(ctx context.Context, protocol netstate.Protocol, address net
 	}
 	var socket *os.File
 	err := p.h.resident.do(func() (err error) {
-		if rootless.Active() {
-			socket, err = bindRootless(ctx, protocol, address, admit)
+		if p.h.machineSocket != nil {
+			socket, err = p.h.bindRootless(ctx, protocol, address, admit)
 		} else {
 			socket, err = bind(unix.Socket, protocol, address, admit)
 		}
@@ -43,7 +42,7 @@ func (p ports) Bind(ctx context.Context, protocol netstate.Protocol, address net
 	switch {
 	case errors.Is(err, unix.EADDRINUSE):
 		return nil, cnm.E(op, cnm.Exists, errors.New("in use by another process"))
-	case errors.Is(err, unix.EACCES) && rootless.Active():
+	case errors.Is(err, unix.EACCES) && p.h.machineSocket != nil:
 		return nil, cnm.E(op, cnm.Forbidden, fmt.Errorf("the port is privileged; choose a higher one, or run as root: sysctl net.ipv4.ip_unprivileged_port_start=%d", address.Port()))
 	case errors.Is(err, unix.EADDRNOTAVAIL):
 		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("%s is not an address of the host", address.Addr()))
@@ -208,8 +207,8 @@ func (p ports) dial(ctx context.Context, network, address string, priority socke
 	if err != nil {
 		return nil, cnm.E("dial", cnm.Invalid, err)
 	}
-	if isMachineResolver(to) {
-		return dialMachine(ctx, network, to)
+	if p.h.isMachineResolver(to) {
+		return p.h.dialMachine(ctx, network, to)
 	}
 	if p.h.path == "" {
 		return priority.dialer().DialContext(ctx, network, address)

@@ -21,16 +21,33 @@ type socketCall func(family, kind, protocol int) (int, error)
 // its listener. pasta checks for closed listeners only once a second.
 const pastaRelease = 3 * time.Second
 
-// bindRootless binds a published port for a rootless daemon, which runs in a network namespace of its own. Most ports
-// are bound in the machine's real namespace.
+// machineSocket returns the function that creates sockets in the machine's network namespace. It returns nil unless the
+// host is a private namespace of a rootless daemon or program.
+func machineSocket(options Options) socketCall {
+	switch {
+	case options.PrivateHost:
+		return rootless.ProcessSocket
+	case rootless.Active():
+		return rootless.Socket
+	default:
+		return nil
+	}
+}
+
+// bindRootless binds a published port for a host that is a private network namespace. Most ports are bound in the
+// machine's real namespace.
 //
-// A TCP port on the wildcard address is the exception. After a check that the port is free in the real namespace, it is
+// A rootless daemon's TCP port on the wildcard address is the exception. After a check that the port is free in the real namespace, it is
 // bound in the daemon's namespace. pasta then forwards the port from all of the machine's addresses, and preserves the
 // client's address.
-func bindRootless(ctx context.Context, protocol netstate.Protocol, address netip.AddrPort, admit bool) (*os.File, error) {
+func (h *host) bindRootless(ctx context.Context, protocol netstate.Protocol, address netip.AddrPort, admit bool) (*os.File, error) {
 	if protocol == netstate.SCTP {
 		return nil, unix.EPROTONOSUPPORT
 	}
+	if !rootless.Active() {
+		return bind(h.machineSocket, protocol, address, admit)
+	}
+
 	byPasta := protocol == netstate.TCP && address.Addr().IsUnspecified()
 	if byPasta && !admit {
 		return bind(unix.Socket, protocol, address, admit)
@@ -45,7 +62,7 @@ func bindRootless(ctx context.Context, protocol netstate.Protocol, address netip
 			}
 		}
 	}
-	socket, err := whenReleased(rootless.Socket)
+	socket, err := whenReleased(h.machineSocket)
 	if err != nil || !byPasta {
 		return socket, err
 	}
@@ -55,19 +72,19 @@ func bindRootless(ctx context.Context, protocol netstate.Protocol, address netip
 	return whenReleased(unix.Socket)
 }
 
-// isMachineResolver reports whether the daemon is rootless and the given address is a DNS server on loopback. Such a
-// server is reachable only from the machine's real network namespace, not from the daemon's own.
-func isMachineResolver(to netip.AddrPort) bool {
-	return to.Port() == 53 && to.Addr().IsLoopback() && rootless.Active()
+// isMachineResolver reports whether the host is rootless and the given address is a DNS server on loopback. Such a
+// server is reachable only from the machine's real network namespace, not from the host's own.
+func (h *host) isMachineResolver(to netip.AddrPort) bool {
+	return to.Port() == 53 && to.Addr().IsLoopback() && h.machineSocket != nil
 }
 
-// dialMachine connects from the machine's real network namespace, outside the rootless daemon's own.
-func dialMachine(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error) {
+// dialMachine connects from the machine's real network namespace, outside the rootless host's own.
+func (h *host) dialMachine(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error) {
 	kind := unix.SOCK_DGRAM
 	if network == "tcp" {
 		kind = unix.SOCK_STREAM
 	}
-	socket, err := beginConnecting(rootless.Socket, kind, to, 0)
+	socket, err := beginConnecting(h.machineSocket, kind, to, 0)
 	if err != nil {
 		return nil, err
 	}

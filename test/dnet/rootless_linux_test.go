@@ -37,7 +37,7 @@ exec setpriv --reuid 1000 --regid 1000 --clear-groups env -i PATH=/srv/bin:/usr/
 func TestRootless(t *testing.T) {
 	beside(t, 1)
 	if _, err := exec.LookPath("pasta"); err != nil {
-		t.Fatalf("%v; scripts/install-deps long installs it", err)
+		t.Fatalf("%v; scripts/install-deps tests installs it", err)
 	}
 	l := kerneltest.NewLan(t)
 	l.Route(t, "", "0.0.0.0/0", kerneltest.NeighborIPv4, kerneltest.LanLink)
@@ -83,6 +83,7 @@ func TestRootless(t *testing.T) {
 		t.Fatal(err)
 	}
 	start(t, l.Remote, "busybox", "httpd", "-f", "-p", "81", "-h", outside)
+	want("nsenter -t $(cat /srv/runtime/dnet/namespaces) -U -n --preserve-credentials ip link | grep -o 'qlen 32767'", "qlen 32767")
 	want("kill -9 $daemon; dnet run true || echo gone", "gone")
 	want("nsenter -t $(cat /srv/runtime/dnet/namespaces) -U -n --preserve-credentials curl -s http://172.17.0.2/ && echo goes on", "goes on")
 	want(blocks[0]+"daemon=$!; until dnet network ls 2>/dev/null; do sleep 0.1; done; dnet run -- curl --silent --retry 5 --retry-connrefused http://"+kerneltest.RemoteIPv4+":81/; dnet rm -f web; echo removed",

@@ -59,7 +59,7 @@ func (p *publisher) expand() ([]cnm.PortBinding, error) {
 	}
 	for _, binding := range out {
 		if p.d.config.Rootless && !binding.Proxy {
-			return nil, cnm.E("", cnm.Unsupported, errors.New("a rootless daemon publishes only TCP and UDP ports of networks with NAT"))
+			return nil, cnm.E("", cnm.Unsupported, errors.New("without root, only TCP and UDP ports of networks with NAT can be published"))
 		}
 		if p.options.translates(binding.IP) && p.filterOff(binding.IP) && !binding.Proxy {
 			return nil, cnm.E("", cnm.Unsupported, errors.New("the driver's firewall is disabled; enable it, or set userlandproxy (in Go, EnableUserlandProxy)"))

@@ -17,6 +17,11 @@ type Place struct {
 	Files map[string]string
 	// Hostname, if not empty, is the hostname that the command sees.
 	Hostname string
+	// Confined gives the command a user namespace of its own, so that it has no capabilities over the Place. Its one user
+	// is that of SysProcAttr.Credential, or root, and stands for this process's user.
+	Confined bool
+	// Hidden lists the files and directories that appear empty to the command. Those that do not exist are ignored.
+	Hidden []string
 }
 
 // Command is a program to run.

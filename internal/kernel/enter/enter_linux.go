@@ -77,7 +77,8 @@ func (c Place) supervise(command *exec.Cmd, started chan<- error) {
 		started <- errno.Wrap("mount the container's files", err)
 		return
 	}
-	if err := command.Start(); err != nil {
+	defer files.close()
+	if err := c.start(command); err != nil {
 		started <- err
 		return
 	}
@@ -151,7 +152,7 @@ func (c Place) enter() error {
 		}
 	}
 
-	if changesNamespace || len(c.Files) > 0 {
+	if changesNamespace || len(c.Files) > 0 || len(c.Hidden) > 0 {
 		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 			return errno.Wrap("create mount namespace", err)
 		}

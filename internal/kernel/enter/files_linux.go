@@ -27,7 +27,10 @@ const (
 )
 
 // mountedFile is a container's file, and the path below a root directory that it covers.
-type mountedFile struct{ source, root, target string }
+type mountedFile struct {
+	folder             plainfile.Folder // the source's directory, which stays open because its path may get hidden
+	name, root, target string
+}
 
 type mountedFiles []mountedFile
 
@@ -35,17 +38,36 @@ type mountedFiles []mountedFile
 // the targets are below that directory, and those that it lacks are left out.
 func mountFiles(files map[string]string, chroot string) (mounted mountedFiles, _ error) {
 	for target, source := range files {
-		file := mountedFile{source: source, root: cmp.Or(chroot, "/"), target: target}
-		err := file.mount()
+		file := mountedFile{name: filepath.Base(source), root: cmp.Or(chroot, "/"), target: target}
+		err := file.openAndMount(filepath.Dir(source))
 		if chroot != "" && errors.Is(err, errNoTarget) {
 			continue
 		}
 		if err != nil {
+			mounted.close()
 			return nil, &os.LinkError{Op: "bind", Old: source, New: filepath.Join(file.root, target), Err: err}
 		}
 		mounted = append(mounted, file)
 	}
 	return mounted, nil
+}
+
+// openAndMount opens the source's directory and mounts the file. After an error the directory is closed.
+func (f *mountedFile) openAndMount(directory string) (err error) {
+	if f.folder, err = plainfile.OpenFolder(directory, false); err != nil {
+		return err
+	}
+	if err = f.mount(); err != nil {
+		_ = f.folder.Close() // a directory
+	}
+	return err
+}
+
+// close closes the sources' directories. The mounts stay.
+func (files mountedFiles) close() {
+	for _, f := range files {
+		_ = f.folder.Close() // a directory
+	}
 }
 
 var errNoTarget = fmt.Errorf("the file to cover is missing: %w", unix.ENOENT)
@@ -88,12 +110,7 @@ func asMissingTarget(err error) error {
 // mount bind-mounts the source over the target. It refuses a source that is not a regular file, because the container may
 // have replaced the file. A FIFO would block the command, and a symbolic link could expose a host file.
 func (f mountedFile) mount() error {
-	folder, err := plainfile.OpenFolder(filepath.Dir(f.source), false)
-	if err != nil {
-		return err
-	}
-	defer folder.Close() //nolint:errcheck // a folder
-	source, err := folder.Open(filepath.Base(f.source), os.O_RDONLY)
+	source, err := f.folder.Open(f.name, os.O_RDONLY)
 	if err != nil {
 		return err
 	}

@@ -91,6 +91,14 @@ func (n *Namespace) Do(fn func() error) error {
 	return onThread(n.enter, fn)
 }
 
+// DoFD is like Do, for the descriptor of a namespace. Zero means the calling thread's namespace.
+func DoFD(fd int, fn func() error) error {
+	if fd == 0 {
+		return fn()
+	}
+	return onThread(func() (bool, error) { return enterFD(fd) }, fn)
+}
+
 // enter moves the calling thread into the namespace. moved is false if it was already there, which needs no privileges.
 func (n *Namespace) enter() (moved bool, err error) {
 	conn, err := n.file.SyscallConn()
@@ -99,15 +107,17 @@ func (n *Namespace) enter() (moved bool, err error) {
 	}
 	var enterErr error
 	// Control keeps the descriptor valid even if Close is called meanwhile.
-	err = conn.Control(func(fd uintptr) {
-		var there unix.Stat_t
-		if unix.Fstat(int(fd), &there) == nil && there.Dev == home.device && there.Ino == home.inode {
-			return
-		}
-		enterErr = unix.Setns(int(fd), unix.CLONE_NEWNET)
-		moved = enterErr == nil
-	})
+	err = conn.Control(func(fd uintptr) { moved, enterErr = enterFD(int(fd)) })
 	return moved, errors.Join(err, enterErr)
+}
+
+func enterFD(fd int) (moved bool, err error) {
+	var there unix.Stat_t
+	if unix.Fstat(fd, &there) == nil && there.Dev == home.device && there.Ino == home.inode {
+		return false, nil
+	}
+	err = unix.Setns(fd, unix.CLONE_NEWNET)
+	return err == nil, err
 }
 
 // home is the process's own network namespace, to which a thread returns after working in another. The Go runtime

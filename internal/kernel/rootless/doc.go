@@ -1,6 +1,8 @@
 // Package rootless lets an unprivileged user run container networks, in a user namespace in which that user is root.
-// The daemon runs there, and so does each command that talks to it. The program pasta connects its network namespace to
-// the machine's, and relays the ports that containers publish.
+// The program pasta connects the network namespace that serves as the host to the machine's.
 //
-// The namespaces last as long as any process runs in them, even if the daemon exits.
+// A rootless daemon runs in that network namespace, and so does each command that talks to it. The namespaces last as long
+// as any process runs in them, even if the daemon exits.
+//
+// A rootless program that embeds the engine stays in the machine's network namespace. Its namespaces end with it.
 package rootless

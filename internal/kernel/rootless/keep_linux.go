@@ -1,6 +1,8 @@
 package rootless
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,24 +16,22 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// roleVariable is the environment variable that makes this executable run as one of two helper processes. The keeper
-// creates the namespaces and waits until they are unused. The holder sleeps inside them to keep them alive.
+// roleVariable is the environment variable that makes this executable run as a helper process. The keeper creates the
+// namespaces and waits until they are unused. The holder sleeps inside them to keep them alive. The tuner configures
+// pasta's link inside them, and exits.
 const (
 	roleVariable = "DNET_ROOTLESS"
 	keeper       = "keeper"
 	holder       = "holder"
+	tuner        = "tuner"
 )
 
 const (
 	// report is the file descriptor on which the keeper process writes its startup error. On success it is closed
 	// without output.
 	report = 3 // the first of exec.Cmd.ExtraFiles
-	// connectTime is how long pasta may take to set up the network.
-	connectTime = 10 * time.Second
 	// lookInterval is how often the keeper process checks whether any process still runs in the namespaces.
 	lookInterval = 5 * time.Second
 )
@@ -44,6 +44,13 @@ func runRole(role string) error {
 	if role == holder {
 		return hold()
 	}
+	if role == tuner {
+		if err := lengthenTapQueue(); err != nil {
+			return err
+		}
+		os.Exit(0)
+	}
+
 	syscall.CloseOnExec(report)
 	to := os.NewFile(report, "report")
 	if err := keep(runtimeFolder(), to); err != nil {
@@ -60,8 +67,8 @@ func start(folder string) (pid int, err error) {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return 0, err
 	}
-	if _, err := exec.LookPath("pasta"); err != nil {
-		return 0, cnm.E("", cnm.Unavailable, errors.New("pasta is not installed, and rootless networks need it to reach the host's network: install the package passt, or run as root"))
+	if err := findPasta(); err != nil {
+		return 0, err
 	}
 	self, err := os.Executable()
 	if err != nil {
@@ -103,31 +110,33 @@ func keep(folder string, ready io.Closer) error {
 	if err := lock(file); err != nil {
 		return err
 	}
-	sockets, err := serveSockets(folder)
-	if err != nil {
-		return err
-	}
-	defer sockets.Close() //nolint:errcheck // the process ends
 	held, err := startHolder()
 	if err != nil {
 		return err
 	}
 	defer held.Process.Kill() //nolint:errcheck // it may have ended
 	pid := held.Process.Pid
-	relay, ended, err := connect(pid)
+	sockets, err := serveSockets(folder, pid)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = relay.Process.Kill() }()
+	defer sockets.Close() //nolint:errcheck // the process ends
+	relay, err := connect(pid)
+	if err != nil {
+		return err
+	}
+	defer func() { relay.stop() }()
 	if err := errors.Join(file.Truncate(0), writeAt(file, strconv.Itoa(pid)), ready.Close()); err != nil {
 		return err
 	}
 	for idle := 0; idle < 2; time.Sleep(lookInterval) {
 		select {
-		case <-ended: // pasta was killed: restart it, so that at least new connections work
-			if relay, ended, err = connect(pid); err != nil {
+		case <-relay.ended: // pasta was killed: restart it, so that at least new connections work
+			restarted, err := connect(pid)
+			if err != nil {
 				return err
 			}
+			relay = restarted
 		default:
 		}
 		idle++
@@ -170,8 +179,7 @@ func startHolder() (*exec.Cmd, error) {
 		Pdeathsig: syscall.SIGKILL,
 	}
 	if err := command.Start(); err != nil {
-		return nil, fmt.Errorf("this system does not allow unprivileged users to create namespaces (kernel.unprivileged_userns_clone, "+
-			"kernel.apparmor_restrict_unprivileged_userns and user.max_user_namespaces in /proc/sys say why): %w", err)
+		return nil, explainNoUserNamespaces(err)
 	}
 	return command, nil
 }
@@ -189,33 +197,26 @@ func hold() error {
 	return syscall.Exec(sleep, []string{"sleep", "infinity"}, os.Environ())
 }
 
-// connect starts pasta for the network namespace of a process, and waits until the namespace has a route. The returned
-// channel is closed when pasta exits.
-func connect(pid int) (command *exec.Cmd, ended chan struct{}, err error) {
-	// Stop containers from reaching the machine's loopback. By default pasta allows that, both through the gateway's
-	// address and by port forwarding. Also turn off forwarding of UDP ports, because older versions of pasta scan for
-	// them only once. The daemon relays UDP ports itself.
-	command = exec.Command("pasta", "--config-net", "--foreground", "--quiet", "--no-map-gw", "--tcp-ns", loopbackForwarding(), "--udp-ns", "none",
-		"--tcp-ports", "auto", "--udp-ports", "none", strconv.Itoa(pid))
-	ended = make(chan struct{})
-	var said strings.Builder
-	command.Stdout, command.Stderr, command.SysProcAttr = &said, &said, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := command.Start(); err != nil {
-		return nil, nil, err
+// connect starts pasta for the network namespace of a process, and waits until the namespace is connected.
+func connect(pid int) (*pasta, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
 	}
-	go func() { _ = command.Wait(); close(ended) }()
-	for end := time.Now().Add(connectTime); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-		select {
-		case <-ended:
-			return nil, nil, fmt.Errorf("pasta does not connect the namespaces: %s", strings.TrimSpace(said.String()))
-		default:
+
+	target := strconv.Itoa(pid)
+	prepare := func() error {
+		if !connected(pid) {
+			return errNotConnected
 		}
-		if connected(pid) {
-			return command, ended, nil
+		helper := exec.Command("nsenter", "--target", target, "--user", "--net", "--preserve-credentials", "--", self)
+		helper.Env = append(os.Environ(), roleVariable+"="+tuner)
+		if out, err := helper.CombinedOutput(); err != nil {
+			return fmt.Errorf("%w: %s", err, bytes.TrimSpace(out))
 		}
+		return nil
 	}
-	_ = command.Process.Kill()
-	return nil, nil, fmt.Errorf("pasta has not connected the namespaces within %s", connectTime)
+	return startPasta(context.Background(), prepare, "--tcp-ns", loopbackForwarding(), "--tcp-ports", "auto", target)
 }
 
 // loopbackForwarding returns the value for pasta's --tcp-ns option. It is "none", except for an old pasta such as
@@ -229,19 +230,6 @@ func loopbackForwarding() string {
 		return "auto"
 	}
 	return "none"
-}
-
-// connected reports whether a process's network namespace has a route through a link other than the loopback.
-func connected(pid int) bool {
-	for _, name := range []string{"route", "ipv6_route"} {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", pid, name))
-		for line := range strings.Lines(string(text)) {
-			if fields := strings.Fields(line); err == nil && fields[0] != "Iface" && fields[len(fields)-1] != "lo" {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // used reports whether any other process runs in the user namespace of the process with the given PID.

@@ -50,7 +50,7 @@ func Enter(args []string) error {
 		}
 	}
 	if starts {
-		data, err := dataFolder()
+		data, err := DataDir("dnet")
 		if err != nil {
 			return err
 		}
@@ -72,21 +72,6 @@ func runtimeFolder() string {
 		return ""
 	}
 	return filepath.Join(parent, "dnet")
-}
-
-// dataFolder returns the data directory of a user's daemon (XDG Base Directory Specification), and creates it if
-// needed.
-func dataFolder() (string, error) {
-	parent := os.Getenv("XDG_DATA_HOME")
-	if parent == "" {
-		home, err := os.UserHomeDir()
-		if err != nil {
-			return "", cnm.E("find the data directory", cnm.Invalid, err)
-		}
-		parent = filepath.Join(home, ".local", "share")
-	}
-	folder := filepath.Join(parent, "dnet")
-	return folder, os.MkdirAll(folder, 0o700)
 }
 
 // namesDaemon reports whether the user selected a daemon explicitly, by flag or environment.

@@ -26,8 +26,9 @@ const (
 func Active() bool { return os.Getenv(socketsVariable) != "" }
 
 // serveSockets starts a server on a Unix socket in the given directory. For each client, the server creates a socket in
-// this process's network namespace and passes it back. Closing the result stops the server.
-func serveSockets(folder string) (io.Closer, error) {
+// this process's network namespace and passes it back. It serves only clients in the user namespace of the process
+// holder. Closing the result stops the server.
+func serveSockets(folder string, holder int) (io.Closer, error) {
 	path := filepath.Join(folder, socketsFile)
 	_ = os.Remove(path) // a killed keeper process may have left its socket; Listen reports any remaining problem
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: path})
@@ -40,7 +41,7 @@ func serveSockets(folder string) (io.Closer, error) {
 	go func() {
 		for {
 			if conn, err := listener.AcceptUnix(); err == nil {
-				giveSocket(conn)
+				giveSocket(conn, holder)
 			} else if errors.Is(err, net.ErrClosed) {
 				return
 			}
@@ -50,8 +51,12 @@ func serveSockets(folder string) (io.Closer, error) {
 }
 
 // giveSocket serves one socket request. It ignores errors, since the client notices them.
-func giveSocket(conn *net.UnixConn) {
+func giveSocket(conn *net.UnixConn, holder int) {
 	defer conn.Close() //nolint:errcheck // see above
+	if !sharesUserNamespace(conn, holder) {
+		return
+	}
+
 	_ = conn.SetDeadline(time.Now().Add(socketsTime))
 	var request [2]byte
 	if _, err := io.ReadFull(conn, request[:]); err != nil || (request[0] != unix.AF_INET && request[0] != unix.AF_INET6) {
@@ -64,6 +69,23 @@ func giveSocket(conn *net.UnixConn) {
 	}
 	_, _, _ = conn.WriteMsgUnix([]byte{0}, unix.UnixRights(fd), nil)
 	_ = unix.Close(fd)
+}
+
+// sharesUserNamespace reports whether the peer of a connection is in the user namespace of a process. The socket's file
+// mode cannot tell: a confined job of the same user has the same user ID, and would escape its policy with such a socket.
+func sharesUserNamespace(conn *net.UnixConn, pid int) bool {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return false
+	}
+	var peer *unix.Ucred
+	if raw.Control(func(fd uintptr) { peer, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) }) != nil || err != nil {
+		return false
+	}
+
+	want, wantErr := os.Readlink(fmt.Sprintf("/proc/%d/ns/user", pid))
+	got, gotErr := os.Readlink(fmt.Sprintf("/proc/%d/ns/user", peer.Pid))
+	return wantErr == nil && gotErr == nil && got == want
 }
 
 // Socket creates a TCP or UDP socket in the machine's network namespace, outside the rootless one. It takes the
