@@ -45,7 +45,7 @@ func (r *rack) docker() string {
 type netavark struct {
 	b                              *testing.B
 	program, version, host, folder string
-	dualStack                      bool
+	dualStack, noPorts             bool
 }
 
 func newNetavark(b *testing.B, host string) netavark {
@@ -72,6 +72,9 @@ func (n netavark) run(verb string, number int, namespace string) {
 		addresses += fmt.Sprintf(`, "fd06::1%d"`, number)
 		subnets += `, {"subnet": "fd06::/64", "gateway": "fd06::1"}`
 		ports += ", " + fmt.Sprintf(mapping, number, "udp")
+	}
+	if n.noPorts {
+		ports = ""
 	}
 
 	command := exec.Command(n.program, "--config", n.folder, verb, namespace)
