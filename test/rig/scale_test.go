@@ -101,7 +101,6 @@ func TestHostCostsTheSameInALargeCluster(t *testing.T) {
 		want := rig.Traffic{Commits: 2*few[event].Commits + 2, Reads: 2*few[event].Reads + 10, Probes: few[event].Probes * 3 / 2}
 		if event == "a key rotation" { // a host acknowledges the new records of each other host, in one commit if they come together
 			want.Commits += hosts
-			want.Reads += hosts // until its watch shows its endpoint's new record, each of those makes it write that again
 		}
 		if event == "a join" { // the new host reads each host's records, and its five address claims a few times
 			want.Reads = 30 * hosts

@@ -58,6 +58,7 @@ func (t *Table) noteWithdrawn(keys []string) {
 	defer t.mu.Unlock()
 	for _, key := range keys {
 		t.withdrawn[key] = true
+		delete(t.written, key)
 	}
 	maps.DeleteFunc(t.withdrawn, func(key string, _ bool) bool { return t.placeAt(key) == nil })
 }

@@ -119,7 +119,8 @@ func (t *Table) endOutage() {
 	// Have this host's acknowledgements, its networks and addresses, and its endpoints compared with the store.
 	t.Acks.reread.Store(true)
 	t.local.Core.Queue.Add(local.KindResync, local.AfterOutage)
-	t.SyncAll()
+	t.doubtWritten()
+	notify(t.wake)
 
 	t.local.HostsChanged()
 	t.Wake()

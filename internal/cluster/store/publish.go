@@ -22,6 +22,8 @@ type findings struct {
 	taken bool
 	// lacking is true if the name of one of this host's endpoints was not reserved in the cluster store.
 	lacking bool
+	// skipped has the keys of the records that were not written, because their name is taken or their network is missing.
+	skipped []string
 }
 
 func newFindings() findings {
@@ -31,7 +33,7 @@ func newFindings() findings {
 // Compare syncs this host's endpoints to the store once, writing any differences. It also resolves name conflicts in
 // favour of the endpoint that holds the name in the store.
 func (t *Table) Compare(ctx context.Context) error {
-	t.allStale.Store(true)
+	t.doubtWritten()
 	return t.compareStale(ctx)
 }
 
@@ -147,6 +149,7 @@ func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Remote
 	}
 	for keys := range slices.Chunk(slices.Sorted(maps.Keys(changed)), endpointsPerCommit) {
 		var last findings // Update may rerun its callback, so keep only the last run's findings
+		t.rememberWritten(keys, changed)
 		err := t.store.Update(cnm.Optimistic(ctx), func(tx cnm.Tx) error {
 			last = newFindings()
 			for _, key := range keys {
@@ -157,8 +160,10 @@ func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Remote
 			return nil
 		})
 		if err != nil {
+			t.forgetWritten(keys)
 			return err
 		}
+		t.forgetWritten(last.skipped)
 		maps.Copy(found.nameConflicts, last.nameConflicts)
 		maps.Copy(found.handed, last.handed)
 		found.taken, found.lacking = found.taken || last.taken, found.lacking || last.lacking
@@ -168,7 +173,7 @@ func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Remote
 
 // snapshot returns the inputs for one sync of this host's endpoints with the cluster store, and clears t.stale. The
 // "stale" result is the set of keys that may be out of date in the store; nil means all keys. The "there" result has the
-// cached store records for the stale keys. The "held" result is the set of keys that running operations are changing.
+// cached or just written records for the stale keys. The "held" result is the set of keys that running operations are changing.
 func (t *Table) snapshot() (there map[string]*cluster.RemoteEndpoint, held, stale map[string]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -189,6 +194,11 @@ func (t *Table) snapshot() (there map[string]*cluster.RemoteEndpoint, held, stal
 	}
 	for key := range stale {
 		if p := t.places[networkOf(key)][idOf(key)]; p != nil && p.Node == t.Node {
+			there[key] = p
+		}
+	}
+	for key, p := range t.written {
+		if stale == nil || stale[key] {
 			there[key] = p
 		}
 	}
@@ -234,10 +244,12 @@ func (t *Table) write(tx cnm.Tx, key string, p *cluster.RemoteEndpoint, found *f
 	}
 	found.lacking = true
 	if value, err := get(tx, keyNetwork+p.NetworkID); value == nil {
+		found.skipped = append(found.skipped, key)
 		return err // the store lacks the network: it is being deleted, or must first be written again
 	}
 	if rival, err := t.rival(tx, p.NetworkID, p.Name, owner); rival != nil {
 		found.nameConflicts[key] = p
+		found.skipped = append(found.skipped, key)
 		return nil
 	} else if err != nil {
 		return err

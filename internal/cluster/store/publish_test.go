@@ -3,16 +3,19 @@ package store
 import (
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/memory"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/backoff"
 	"github.com/docker/libnetwork/internal/util/faketime"
 )
 
@@ -129,6 +132,93 @@ func TestOwnRecordsAreCorrected(t *testing.T) {
 			if err != nil || there.nameAt(c.id) != c.want || len(here.OwnPlaces("app")) != 1 {
 				t.Errorf("after %q the other host knows %q, and this one %v: %v", c.value, there.nameAt(c.id), here.OwnPlaces("app"), err)
 			}
+		}
+	})
+}
+
+// laggingStore delays each batch of the endpoints' watch, and counts the writes of one key.
+type laggingStore struct {
+	cnm.Store
+	lag    time.Duration
+	key    string
+	writes atomic.Int64
+}
+
+func (s *laggingStore) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.StoreChange, error] {
+	return func(yield func([]cnm.StoreChange, error) bool) {
+		for changes, err := range s.Store.(cnm.Watcher).Watch(ctx, prefix) {
+			if prefix == keyEndpoints && backoff.Sleep(ctx, s.lag) != nil {
+				return
+			}
+			if !yield(changes, err) {
+				return
+			}
+		}
+	}
+}
+
+func (s *laggingStore) Update(ctx context.Context, update func(cnm.Tx) error) error {
+	return s.Store.Update(ctx, func(tx cnm.Tx) error { return update(countingTx{tx, s}) })
+}
+
+type countingTx struct {
+	cnm.Tx
+	store *laggingStore
+}
+
+func (tx countingTx) Put(key string, value []byte) error {
+	if key == tx.store.key {
+		tx.store.writes.Add(1)
+	}
+	return tx.Tx.Put(key, value)
+}
+
+// newLaggingMember returns a host whose watch lags. Its store has the names "one" and "two" of the endpoint "a".
+func newLaggingMember(t *testing.T) (*member, *laggingStore) {
+	shared := &laggingStore{Store: newShared(t), lag: time.Second, key: endpointKey("app", "a")}
+	write(t, shared, record.NameKey("app", "one"), `"a"`, record.NameKey("app", "two"), `"a"`)
+
+	m := newMember(t, shared, "here")
+	time.Sleep(3 * shared.lag)
+
+	return m, shared
+}
+
+func TestRecordIsWrittenOnceForEachChange(t *testing.T) {
+	faketime.Test(t, func(t *testing.T) {
+		here, shared := newLaggingMember(t)
+
+		changes := []string{"one", "two", "one"}
+		for _, name := range changes {
+			here.set("a", name)
+			for i := range 10 {
+				write(t, shared, fmt.Sprint(keyHost, i), fmt.Sprintf(`{"schema":3,"id":"%d","reads":8,"name":"beside-%s"}`, i, name))
+				time.Sleep(shared.lag / 20)
+			}
+		}
+		time.Sleep(2 * compareInterval)
+
+		if got := shared.writes.Load(); got != int64(len(changes)) || here.OwnPlaces("app")["a"].Name != "one" {
+			t.Errorf("%d changes took %d writes, and left %+v", len(changes), got, here.OwnPlaces("app")["a"])
+		}
+	})
+}
+
+func TestRecordThatTheWatchNeverShowsIsWrittenAgain(t *testing.T) {
+	faketime.Test(t, func(t *testing.T) {
+		here, shared := newLaggingMember(t)
+
+		// While the watch waits with another record, this host's is written and lost.
+		write(t, shared, endpointKey("app", "b"), `{"schema":3,"node":"there","networkID":"app","name":"other"}`)
+		faketime.Wait()
+		here.set("a", "one")
+		if err := shared.Update(t.Context(), func(tx cnm.Tx) error { return tx.Delete(shared.key) }); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(compareInterval + 2*shared.lag)
+
+		if here.OwnPlaces("app")["a"] == nil {
+			t.Error("the store still lacks the record")
 		}
 	})
 }

@@ -123,6 +123,8 @@ type Table struct {
 	changing map[string]int
 	// withdrawn has the keys of the endpoint records that this host has deleted, but that the view may still show.
 	withdrawn map[string]bool
+	// written has the endpoint records that this host has written, but that the view does not show yet, by store key.
+	written map[string]*cluster.RemoteEndpoint
 	// stale has the keys of this host's endpoints that may differ from the store.
 	stale map[string]bool
 	// others holds the records of the other hosts, by store key. It is nil until they have been read. Each record's
@@ -155,7 +157,7 @@ func New(o Options) *Table {
 		Node: o.Local.ID(), local: o.Local, liveness: o.Liveness, spares: o.Spares, disk: o.Disk, log: o.Log,
 		wake: signal(), recheck: signal(), unsaved: signal(), publishing: signal(), publishNow: make(chan chan<- error), progress: newProgress(),
 		view: newView(), vetting: newVetting(), claimed: make(map[string]int), withdrawn: make(map[string]bool), stale: make(map[string]bool),
-		changing: make(map[string]int), hostsSaving: signal(),
+		changing: make(map[string]int), written: make(map[string]*cluster.RemoteEndpoint), hostsSaving: signal(),
 	}
 	t.store, t.Acks, t.Requests = watched{watchable(o.Store), t}, newAcks(t), newRequests(t)
 	return t
@@ -183,7 +185,7 @@ func (t *Table) lockPublishing(ctx context.Context) (unlock func(), err error) {
 func (t *Table) resync() {
 	t.Acks.relist.Store(true)
 	t.Acks.reread.Store(true)
-	t.allStale.Store(true)
+	t.doubtWritten()
 	t.local.Core.Queue.Add(local.KindResync, "")
 }
 

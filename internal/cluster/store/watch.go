@@ -83,7 +83,7 @@ func (t *Table) Run(ctx context.Context) {
 		case <-t.wake:
 		case asked = <-t.publishNow:
 		case <-compare.C:
-			t.allStale.Store(true)
+			t.doubtWritten()
 		case <-heartbeat.C:
 			if t.outdated.Swap(false) {
 				t.Acks.lost.Store(true)
