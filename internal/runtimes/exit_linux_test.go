@@ -1,6 +1,7 @@
 package runtimes
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"net/netip"
@@ -113,6 +114,53 @@ func TestProcessOutsideTheNamespaceIsIgnored(t *testing.T) {
 
 	if got := h.View().Sandboxes()[0].Runtime.Process; got.PID != 0 {
 		t.Errorf("the container's process is %+v", got)
+	}
+}
+
+// While the daemon is down, a container can end, and its PID can go to another process.
+func TestReusedPIDIsNotTheContainer(t *testing.T) {
+	namespace := kerneltest.NewNamespace(t)
+	h := newHost(t)
+	f := newFollower(Options{Engine: h.Engine, Log: slog.New(slog.DiscardHandler)})
+
+	pid, _ := startProcess(t, namespace)
+	running := identifyProcess(&cnm.Sandbox{Namespace: cnm.Namespace{Kind: cnm.Given, Path: namespace}}, pid)
+	if running.Start == 0 {
+		t.Fatalf("the process is %+v", running)
+	}
+
+	// The context is done, so awaitProcess fails if it waits for the process.
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+
+	if err := f.awaitProcess(ctx, "www", running); err == nil {
+		t.Error("the container's running process counts as exited")
+	}
+	if err := f.awaitProcess(ctx, "www", cnm.Process{PID: pid, Start: running.Start - 1}); err != nil {
+		t.Errorf("a later process with the same PID counts as the container's: %v", err)
+	}
+}
+
+// Without a start time, the network namespace tells whether a PID is still the container's.
+func TestReusedPIDInAnotherNamespaceIsNotTheContainer(t *testing.T) {
+	h := newHost(t)
+	pid, _ := startProcess(t, kerneltest.NewNamespace(t))
+
+	path := kerneltest.NewNamespace(t)
+	h.connect(path, map[string]string{})
+	h.stop()
+	f := newFollower(Options{Engine: h.Engine, Log: slog.New(slog.DiscardHandler)})
+	id := h.View().Sandboxes()[0].ID
+
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+
+	if err := f.awaitProcess(ctx, id, cnm.Process{PID: pid}); err == nil {
+		t.Error("the process counts as exited while the container has its namespace")
+	}
+	ok(t, netns.Delete(path))
+	if err := f.awaitProcess(ctx, id, cnm.Process{PID: pid}); err != nil {
+		t.Errorf("the process counts as the container's, whose namespace is gone: %v", err)
 	}
 }
 
