@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -143,14 +142,12 @@ func TestGeneratedCheckouts(t *testing.T) {
 	const edits = 6
 	tally := story.Tally{}
 
-	for _, seed := range []uint64{1} {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			s := &checkoutSite{site: &site{project: project{newFleetWithLogins(t, 3), t, story.Name}, recorded: map[string]history{}}}
-			for _, h := range s.fleet {
-				h.Run(t, allowSudoScript)
-			}
-			story.RunCheckouts(t, s, seed, edits, tally)
-		})
-	}
+	kerneltest.PlayStories(t, kerneltest.FirstSeeds(1), func(t *testing.T, seed uint64) {
+		s := &checkoutSite{site: &site{project: project{newFleetWithLogins(t, 3), t, story.Name}, recorded: map[string]history{}}}
+		for _, h := range s.fleet {
+			h.Run(t, allowSudoScript)
+		}
+		story.RunCheckouts(t, s, seed, edits, tally)
+	})
 	t.Log(tally)
 }

@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -169,15 +168,4 @@ func (s *site) Observe(name string) story.Host {
 	out.Files = story.ReadFiles(s.directory(name))
 	out.NeighbourFiles = story.ReadFiles(filepath.Join(h.Dir, "my projects", "staging"))
 	return out
-}
-
-// listSeeds returns consecutive seeds, from $LIBNETWORK_FIRST_SEED or else from 1.
-func listSeeds(t *testing.T, count uint64) (seeds []uint64) {
-	first, err := strconv.ParseUint(cmp.Or(os.Getenv("LIBNETWORK_FIRST_SEED"), "1"), 10, 64)
-	check(t, err)
-
-	for i := range count {
-		seeds = append(seeds, first+i)
-	}
-	return seeds
 }

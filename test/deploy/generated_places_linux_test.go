@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"fmt"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -92,15 +91,13 @@ func (s *placedSite) RunAsOtherProject(verb string, words ...string) (string, bo
 	return s.runWithFault(s.checkout, "-p other --env-file production.env "+verb, story.Fault{}, words)
 }
 
-// TestGeneratedDeployments runs generated stories on real hosts. To repeat one story, pass its subtest's name to -run.
+// TestGeneratedDeployments runs generated stories on real hosts.
 func TestGeneratedDeployments(t *testing.T) {
 	kerneltest.NeedLong(t)
 	const seeds, edits = 10, 6
 	tally := story.Tally{}
-	for _, seed := range listSeeds(t, seeds) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			story.Run(t, &placedSite{site: newSite(t)}, seed, edits, tally)
-		})
-	}
+	kerneltest.PlayStories(t, kerneltest.FirstSeeds(seeds), func(t *testing.T, seed uint64) {
+		story.Run(t, &placedSite{site: newSite(t)}, seed, edits, tally)
+	})
 	t.Log(tally)
 }

@@ -44,18 +44,16 @@ func withoutFiles(project, arguments string) string {
 	return "cd /; HOME=/var/lib dnet compose -p " + project + " " + arguments + " 2>&1"
 }
 
-// TestGeneratedHistories runs generated histories on real hosts. To repeat one, pass its subtest's name to -run.
+// TestGeneratedHistories runs generated histories on real hosts.
 func TestGeneratedHistories(t *testing.T) {
 	kerneltest.NeedLong(t)
 	const seeds, events = 3, 4
 
 	tally := story.Tally{}
-	for seed := uint64(1); seed <= seeds; seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			s := newSite(t)
-			story.RunHistory(t, s, s, seed, events, tally)
-		})
-	}
+	kerneltest.PlayStories(t, kerneltest.FirstSeeds(seeds), func(t *testing.T, seed uint64) {
+		s := newSite(t)
+		story.RunHistory(t, s, s, seed, events, tally)
+	})
 	t.Log(tally)
 }
 

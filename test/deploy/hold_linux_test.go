@@ -211,7 +211,7 @@ services:
 func TestGeneratedHolds(t *testing.T) {
 	kerneltest.NeedLong(t)
 
-	seed := listSeeds(t, 1)[0]
+	seed := kerneltest.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 1))
 	p := newDefaults(t, "host1 proxy db", "host2 app", "host3")
 	const proxyStart = "docker inspect --format '{{.State.StartedAt}}' defaults-proxy-1"

@@ -38,17 +38,14 @@ func TestSameAsCompose(t *testing.T) {
 	o.play([]step{{script: "compose down --volumes", stops: true, planned: isLongForm()}})
 }
 
-// TestSameAsComposeBySeed plays generated sequences, every third from a laptop. To repeat one, pass its subtest's name
-// to -run. It has 20 seeds.
+// TestSameAsComposeBySeed plays generated sequences, every third from a laptop.
 func TestSameAsComposeBySeed(t *testing.T) {
 	kerneltest.NeedLong(t)
 
-	for _, seed := range listSeeds(t, 20) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			random := rand.New(rand.NewPCG(seed, 0))
-			newOracle(t, randomLayout(random), seed%3 == 0).play(randomSteps(random, int(seed)))
-		})
-	}
+	kerneltest.PlayStories(t, kerneltest.FirstSeeds(3), func(t *testing.T, seed uint64) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		newOracle(t, randomLayout(random), seed%3 == 0).play(randomSteps(random, int(seed)))
+	})
 }
 
 // oracle runs one project twice: by Docker Compose on the first host's bridge, and by dnet compose on two hosts.

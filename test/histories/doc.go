@@ -28,8 +28,8 @@
 //
 // To run them:
 //
-//	sudo make long ONLY=seeds/histories                                             # ten new seeds, or ten from SEED=41
-//	sudo LIBNETWORK_LONG=1 go test ./test/histories -args -seeds 7 -logs /tmp/logs  # keeps the steps and the whole logs
+//	sudo make search ONLY=test/histories                                                      # new seeds
+//	sudo LIBNETWORK_LONG=1 LIBNETWORK_SEEDS=7 go test ./test/histories -args -logs /tmp/logs  # keeps the steps and the whole logs
 //
 // A failure prints the steps, each command's output and the end of each host's log. A seed repeats the steps but not their
 // timing, so a race may need several runs. "make test" runs no histories against real daemons; it only tests the model that

@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -17,10 +15,7 @@ import (
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
-var (
-	seeds   = flag.String("seeds", "1-40", "the seeds to run, such as 3,7,20-29")
-	keepDir = flag.String("logs", "", "a directory outside /run and /var/lib for each seed's steps and whole logs")
-)
+var keepDir = flag.String("logs", "", "a directory outside /run and /var/lib for each seed's steps and whole logs")
 
 // logTail is how many lines of each host's log a failure prints.
 const logTail = 60
@@ -30,53 +25,26 @@ func TestMain(m *testing.M) { kerneltest.Main(m) }
 func TestHistories(t *testing.T) {
 	kerneltest.NeedLong(t)
 	kerneltest.RequireRoot(t)
-	all, err := parseSeeds(*seeds)
-	if err != nil {
-		t.Fatal(err)
-	}
 	programs := binaries.Dir(t)
 	// Start all histories at once. Each waits for its share of the limit on hosts, which takes the place of t.Parallel's
 	// limit.
-	var group sync.WaitGroup
-	for _, seed := range all {
-		group.Go(func() {
-			t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-				h := generate(seed)
-				testhost.Reserve(t, h.hosts)
-				l := newLab(t, seed, programs, h.hosts)
-				l.open(h)
-				for _, s := range h.steps {
-					l.play(s)
-				}
-				if l.heal() {
-					l.judge()
-					l.judgeContainers()
-				} else {
-					t.Log("the history has destroyed all data")
-				}
-				t.Logf("%d steps and %d changes in %.0f s", len(h.steps), len(l.model.changes), time.Since(l.began).Seconds())
-			})
-		})
-	}
-	group.Wait()
-}
-
-func parseSeeds(list string) (all []uint64, err error) {
-	for item := range strings.SplitSeq(list, ",") {
-		from, to, isRange := strings.Cut(item, "-")
-		if !isRange {
-			to = from
+	const seeds = 40
+	kerneltest.PlayStoriesAtOnce(t, seeds, kerneltest.FirstSeeds(seeds), func(t *testing.T, seed uint64) {
+		h := generate(seed)
+		testhost.Reserve(t, h.hosts)
+		l := newLab(t, seed, programs, h.hosts)
+		l.open(h)
+		for _, s := range h.steps {
+			l.play(s)
 		}
-		first, firstErr := strconv.ParseUint(from, 10, 32)
-		last, lastErr := strconv.ParseUint(to, 10, 32)
-		if firstErr != nil || lastErr != nil || last < first {
-			return nil, fmt.Errorf("-seeds %s: want numbers and ranges, such as 3,7,20-29", list)
+		if l.heal() {
+			l.judge()
+			l.judgeContainers()
+		} else {
+			t.Log("the history has destroyed all data")
 		}
-		for seed := first; seed <= last; seed++ {
-			all = append(all, seed)
-		}
-	}
-	return all, nil
+		t.Logf("%d steps and %d changes in %.0f s", len(h.steps), len(l.model.changes), time.Since(l.began).Seconds())
+	})
 }
 
 // lab holds the hosts of one history, which have their own LAN. Only the test's goroutine changes it.
@@ -146,7 +114,7 @@ func (l *lab) report() {
 		text += fmt.Sprintf("--- the log of %s\n%s", h, strings.Join(lines[max(0, len(lines)-logTail):], ""))
 	}
 	if l.t.Failed() {
-		l.t.Logf("%srepeat: sudo LIBNETWORK_LONG=1 go test ./test/histories -args -seeds %d -logs DIRECTORY", text, l.seed)
+		l.t.Logf("%srepeat: sudo LIBNETWORK_LONG=1 LIBNETWORK_SEEDS=%d go test ./test/histories -args -logs DIRECTORY", text, l.seed)
 	}
 	if *keepDir == "" {
 		return

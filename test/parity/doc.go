@@ -10,8 +10,8 @@
 // --help has an entry that is neither a row nor in testdata/unrelated.txt, if a flag of dockerd is neither there nor in
 // docs/runtimes/dockerd-settings.md, or if docs/runtimes/docker-differences.md is out of date.
 //
-// TestSequences, the step seeds/parity, starts a project of four services, and takes eight random steps: six commands
+// TestSequences, which "make search" runs, starts a project of four services, and takes eight random steps: six commands
 // and two outages. An outage is a restart or crash of dnet, a stop of Docker, a reboot or a power cut, on one host or both.
-// When only one cluster host goes down, the test stops the same containers on the host without dnet. "-args -seeds 7 -length
-// 20" runs a longer sequence.
+// When only one cluster host goes down, the test stops the same containers on the host without dnet. "-args -length 20"
+// runs a longer sequence.
 package parity

@@ -1,13 +1,11 @@
 package parity
 
 import (
-	"cmp"
 	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,46 +14,18 @@ import (
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
-var (
-	seeds  = flag.String("seeds", "1-40", "the sequences to play, such as 3,7-9")
-	length = flag.Int("length", 8, "the number of moves in a sequence, of which every fourth is an outage")
-)
+var length = flag.Int("length", 8, "the number of moves in a sequence, of which every fourth is an outage")
 
-func parseSeeds(t *testing.T) (out []uint64) {
-	for part := range strings.SplitSeq(*seeds, ",") {
-		from, to, _ := strings.Cut(part, "-")
-		low, lowErr := strconv.ParseUint(from, 10, 32)
-		high, highErr := strconv.ParseUint(cmp.Or(to, from), 10, 32)
-		if lowErr != nil || highErr != nil || high < low {
-			t.Fatalf("-seeds: %q is neither a number nor a range", part)
-		}
-		for seed := low; seed <= high; seed++ {
-			out = append(out, seed)
-		}
-	}
-	return out
-}
-
-// TestSequences runs a random sequence for each seed. It reuses the hosts, and boots new ones only after a failure.
+// TestSequences runs a random sequence for each seed. Each gets new hosts, so that it does not depend on the seeds before it.
 func TestSequences(t *testing.T) {
 	kerneltest.NeedLong(t)
 	testhost.Reserve(t, 3)
 	testhost.UseDocker(t)
 	composePath(t)
-	for left := parseSeeds(t); len(left) > 0; {
-		before := len(left)
-		t.Run("hosts", func(t *testing.T) {
-			w := newTwins(t)
-			for ok := true; ok && len(left) > 0; left = left[1:] {
-				ok = t.Run(fmt.Sprint("seed", left[0]), func(t *testing.T) {
-					(&sequence{twins: w, t: t, random: rand.New(rand.NewPCG(left[0], 0))}).play()
-				})
-			}
-		})
-		if len(left) == before {
-			t.Fatal("no seed was played")
-		}
-	}
+
+	kerneltest.PlayStories(t, kerneltest.FirstSeeds(10), func(t *testing.T, seed uint64) {
+		(&sequence{twins: newTwins(t), t: t, random: rand.New(rand.NewPCG(seed, 0))}).play()
+	})
 }
 
 // sequence generates random commands. It picks each from the commands that are valid for the current containers on Docker's

@@ -47,7 +47,7 @@
 //     reboots, and without quorum.
 //   - One resolves a Docker backend by DNS round robin, and holds a waiting connection to it through a crash and a loss of
 //     quorum, until the container ends.
-//   - One has a client that resolves each name only once. A seed (-first) orders restarts, stops, absent hosts and power
+//   - One has a client that resolves each name only once. A seed orders restarts, stops, absent hosts and power
 //     cuts with staggered boots. The client must reach the reserved VIP again, and also the single container unless that has
 //     started without quorum.
 //   - Four scenarios upgrade hosts from the previous release. They take the old binaries from the directory in
@@ -57,7 +57,7 @@
 //
 //	sudo go test ./test/scenario                                   # one fixed seed and three written scenarios
 //	sudo LIBNETWORK_LONG=1 go test ./test/scenario                 # all fixed seeds and written scenarios
-//	sudo go test ./test/scenario -run 'Generated/seed=7$' -args -seeds 7 -inspect 'dnet doctor'
+//	sudo LIBNETWORK_SEEDS=7 go test ./test/scenario -run 'Generated$' -args -inspect 'dnet doctor'
 //
 // A failure prints the rules, conntrack entries, neighbours, protocol counters and WireGuard peers of each host and container. Then
 // come the commands, the daemons' warnings and every failed probe, which says whether a server received it. Last is the shortest

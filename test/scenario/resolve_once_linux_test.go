@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/scenario/model"
 )
 
@@ -38,7 +39,7 @@ func TestGeneratedClientThatResolvesOnce(t *testing.T) {
 	l, must := mixedLab(t, []model.Host{docker, docker, docker})
 	must(l.step(0, secretNet))
 
-	s := &onceSite{lab: l, random: rand.New(rand.NewPCG(*firstSeed, 0)), resolved: make(map[string]netip.Addr)}
+	s := &onceSite{lab: l, random: rand.New(rand.NewPCG(kerneltest.Seed(t), 0)), resolved: make(map[string]netip.Addr)}
 	s.placed = map[string][]placedContainer{
 		"client":    {{l.host(1), "client"}},
 		onceSingle:  {{l.host(2), "api-1"}},

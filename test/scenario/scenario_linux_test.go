@@ -15,8 +15,6 @@ import (
 )
 
 var (
-	seeds      = flag.Uint64("seeds", 0, "run the seeds from -first to this instead of the fixed ones")
-	firstSeed  = flag.Uint64("first", 1, "the first seed of -seeds")
 	shrinkTime = flag.Duration("shrink", 3*time.Minute, "how long to shrink a failed scenario")
 	patience   = flag.Duration("patience", kerneltest.Limit, "how long a change may take to reach all hosts")
 	flowCache  = flag.Bool("flowcache", false, "give every host of the seeds the setting flowcache")
@@ -46,13 +44,7 @@ func subtests[T any](t *testing.T, all []T, name func(T) string, run func(*testi
 func TestGenerated(t *testing.T) {
 	t.Parallel()
 	o, all := newOptions(t), fixedSeeds[:kerneltest.Count(1, len(fixedSeeds))]
-	if *seeds > 0 {
-		all = nil
-		for seed := *firstSeed; seed <= *seeds; seed++ {
-			all = append(all, seed)
-		}
-	}
-	subtests(t, all, func(seed uint64) string { return fmt.Sprint("seed=", seed) }, func(t *testing.T, seed uint64) {
+	kerneltest.PlayStoriesAtOnce(t, len(fixedSeeds), all, func(t *testing.T, seed uint64) {
 		s, o := model.Generate(seed), o
 		o.serverFaults = kerneltest.Count(3, 12)
 		for i := range s.Hosts {
@@ -65,7 +57,7 @@ func TestGenerated(t *testing.T) {
 		}
 		testhost.Reserve(t, len(s.Hosts))
 		if f := play(t.Context(), s, o); f != nil {
-			t.Errorf("seed %d, step %d:\n%s\nrepeat: go test ./test/scenario -run 'Generated/seed=%[1]d$' -args -seeds %[1]d", seed, f.step, f)
+			t.Errorf("seed %d, step %d:\n%s", seed, f.step, f)
 			if shorter := shrink(t.Context(), s, o, f, *shrinkTime); shorter != f {
 				t.Logf("fewer steps that fail:\n%s", shorter.summary())
 			}

@@ -20,7 +20,7 @@
 //
 // A seed fixes the events. It does not fix the order of goroutines or the random IDs, so a failure may need several runs:
 //
-//	go test ./test/simulation -run Seeds -count 20 -args -seed 1234
+//	LIBNETWORK_SEEDS=1234 go test ./test/simulation -run Seeds -count 20
 //
 // With -shrink, a failing seed is reduced to the events that it needs.
 package simulation

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/util/faketime"
 	"github.com/docker/libnetwork/test/rig"
 )
@@ -27,12 +28,7 @@ func fixedSeeds() []uint64 {
 	}
 }
 
-var (
-	seedFlag     = flag.Uint64("seed", 0, "run only this seed")
-	durationFlag = flag.Duration("duration", 0, "run consecutive seeds for this long, instead of the fixed ones")
-	firstFlag    = flag.Uint64("first", 1, "the first seed of -duration")
-	shrinkFlag   = flag.Bool("shrink", false, "reduce a failing seed to the events that it needs")
-)
+var shrinkFlag = flag.Bool("shrink", false, "reduce a failing seed to the events that it needs")
 
 // statistics counts what has happened in all seeds.
 type statistics struct {
@@ -58,31 +54,17 @@ func (s *statistics) String() (text string) {
 func TestSeeds(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(1000)) // the live heap is a few megabytes
 	start, stats, seeds := time.Now(), newStatistics(), fixedSeeds()
-	if *seedFlag != 0 {
-		seeds = []uint64{*seedFlag}
-	} else if faketime.RaceDetector {
+	if faketime.RaceDetector {
 		seeds = seeds[:len(seeds)/4]
 	}
-	nth := func(i uint64) (seed uint64, exists bool) {
-		if *durationFlag > 0 {
-			return *firstFlag + i, time.Since(start) < *durationFlag
-		}
-		return seeds[i%uint64(len(seeds))], i < uint64(len(seeds))
-	}
-	var next, ran, failed atomic.Uint64
-	var group sync.WaitGroup
-	for range runtime.GOMAXPROCS(0) {
-		group.Go(func() {
-			for seed, exists := nth(next.Add(1) - 1); exists; seed, exists = nth(next.Add(1) - 1) {
-				ran.Add(1)
-				if !t.Run(fmt.Sprint(seed), func(t *testing.T) { testSeed(t, seed, stats) }) {
-					failed.Add(1)
-				}
-			}
-		})
-	}
-	group.Wait()
-	t.Logf("%d seeds in %s, %d failed; events that took effect:%s", ran.Load(), time.Since(start).Round(time.Second), failed.Load(), stats)
+
+	var ran atomic.Uint64
+	kerneltest.PlayStoriesAtOnce(t, runtime.GOMAXPROCS(0), seeds, func(t *testing.T, seed uint64) {
+		ran.Add(1)
+		testSeed(t, seed, stats)
+	})
+
+	t.Logf("%d seeds in %s; events that took effect:%s", ran.Load(), time.Since(start).Round(time.Second), stats)
 	judged, all := stats.counts[judgedStarts], stats.counts[allStarts]
 	t.Logf("judged the outcome of %d of %d starts (%d %%)", judged, all, 100*judged/max(all, 1))
 	if ran.Load() >= uint64(len(fixedSeeds())) && 2*judged < all { // the share of a few seeds says little
@@ -146,6 +128,6 @@ func testSeed(t *testing.T, seed uint64, stats *statistics) {
 		}
 	}
 	if err != nil {
-		t.Errorf("seed %d, %d hosts: %v\nrerun: go test ./test/simulation -run Seeds -count 20 -args -seed %[1]d\ntrace:\n%[4]s", seed, h.hosts, err, trace)
+		t.Errorf("seed %d, %d hosts: %v\nrerun: LIBNETWORK_SEEDS=%[1]d go test ./test/simulation -run Seeds -count 20\ntrace:\n%[4]s", seed, h.hosts, err, trace)
 	}
 }

@@ -123,7 +123,7 @@ func TestExcusedTestsExist(t *testing.T) {
 }
 
 func TestFailuresAreNamedWithTheirCommands(t *testing.T) {
-	for _, name := range []string{"LIBNETWORK_DOCKER", "LIBNETWORK_FIRST_SEED", "RAPID_SEED", "RAPID_CHECKS"} {
+	for _, name := range []string{"LIBNETWORK_DOCKER", "LIBNETWORK_SEEDS", "RAPID_SEED", "RAPID_CHECKS"} {
 		t.Setenv(name, "")
 	}
 	file := filepath.Join(t.TempDir(), "failures")

@@ -33,10 +33,9 @@ func newLongTree(t *testing.T) longTree {
 	l := longTree{t, t.TempDir()}
 	for name, text := range map[string]string{
 		".gitignore": "/bin\n/calls\n/clock\n", "path/id": "#!/bin/sh\necho 0", "path/date": "#!/bin/sh\ncat clock", "clock": "0",
-		"scripts/long":    readSource(t, "scripts/long"),
-		"scripts/version": "#!/bin/sh\necho ${COMMIT_TIME:-0}",
+		"scripts/long": readSource(t, "scripts/long"),
 		"scripts/long-part": `#!/bin/sh
-			echo $1${SHOW_SEED:+ $SEED} >>calls
+			echo $1 >>calls
 			echo $(($(cat clock) + 100)) >clock
 			[ "$1" != "$AT" ] || eval "$HAPPENS"
 			[ "$1" != "$FAIL" ] || { echo "FAILED: TestOf $1" >>"$LIBNETWORK_FAILURES"; exit 1; }`,
@@ -75,39 +74,29 @@ func (l longTree) run(argument string, status int, env ...string) (output string
 }
 
 func TestLongGoesOnAfterAFailure(t *testing.T) {
-	out, calls := newLongTree(t).run("bpf,kernels,seeds/parity", 1, "FAIL=kernels/full")
+	out, calls := newLongTree(t).run("bpf,kernels,engine/wine", 1, "FAIL=kernels/full")
 
-	const table = "bpf passed 100 s -\nkernels/full FAILED 100 s -\nkernels/guest passed 100 s -\nseeds/parity passed 100 s -\n"
+	const table = "bpf passed 100 s -\nkernels/full FAILED 100 s -\nkernels/guest passed 100 s -\nengine/wine passed 100 s -\n"
 	if len(calls) != 4 || !strings.Contains(out, table) || !strings.HasSuffix(out, "bin/long/kernels-full.log\nFAILED: TestOf kernels/full\n") {
 		t.Errorf("the calls are %q, and the output:\n%s", calls, out)
 	}
 }
 
-func TestLongPlaysNewSeedsUnlessTheLastOnesFailed(t *testing.T) {
+func TestLongRefusesBadInput(t *testing.T) {
 	l := newLongTree(t)
-
-	for _, run := range []struct {
-		env    string
-		status int
-		seed   string
-	}{
-		{"COMMIT_TIME=10", 0, "1010"},
-		{"COMMIT_TIME=20 FAIL=deploy", 1, "1020"},
-		{"COMMIT_TIME=30", 0, "1020"},
-		{"COMMIT_TIME=30", 0, "1030"},
-		{"COMMIT_TIME=30 SEED=7", 0, "7"},
-	} {
-		if _, calls := l.run("deploy", run.status, strings.Fields("SHOW_SEED=1 "+run.env)...); calls[0] != "deploy "+run.seed {
-			t.Errorf("with %s, the calls are %q, want the seed %s", run.env, calls, run.seed)
+	for only, says := range map[string]string{"bpf,nothing": "unknown part 'nothing'", "engine/*": "unknown part 'engine/*'"} {
+		if out, calls := l.run(only, 2); !strings.Contains(out, says) || calls[0] != "" {
+			t.Errorf("%s: the calls are %q, and the output: %s", only, calls, out)
 		}
 	}
 }
 
-func TestLongRefusesBadInput(t *testing.T) {
+// A pass counts for the release check, so no variable may change a part's seeds.
+func TestLongRefusesOtherSeeds(t *testing.T) {
 	l := newLongTree(t)
-	for only, says := range map[string]string{"bpf,nothing": "unknown part 'nothing'", "seeds/*": "unknown part 'seeds/*'", "bpf": "SEED=1-10"} {
-		if out, calls := l.run(only, 2, "SEED=1-10"); !strings.Contains(out, says) || calls[0] != "" {
-			t.Errorf("%s: the calls are %q, and the output: %s", only, calls, out)
+	for _, name := range []string{"SEED", "SEEDS", "LIBNETWORK_SEEDS", "RAPID_SEED", "RAPID_CHECKS"} {
+		if out, calls := l.run("deploy", 2, name+"=7"); !strings.Contains(out, "unset "+name+",") || calls[0] != "" {
+			t.Errorf("%s: the calls are %q, and the output: %s", name, calls, out)
 		}
 	}
 }

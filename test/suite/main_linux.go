@@ -1,5 +1,5 @@
 // Command suite runs the project's tests in tiers, reports their CPU time, and fails if a test did not run.
-// The scripts behind `make test`, `make race` and `make long` start it at the top of the tree.
+// The scripts behind `make test`, `make race`, `make long` and `make search` start it at the top of the tree.
 //
 //	suite short [TIER...]          the tests of make test
 //	suite short-race [TIER...]     the tests of make race
@@ -7,6 +7,9 @@
 //	suite full [TIER...]           the slow tests and the full counts, with the guest
 //	suite guest                    the tests that take minutes in the guest
 //	suite parallel DIR TEST...     each test in its own process, several at a time
+//	suite generators               list the tests that draw their input from a seed
+//	suite search                   play new seeds for TIME, or else SEEDS, with the generators in ONLY
+//	suite found                    play the seeds in found.txt
 //	go test -json | suite check    show results, and run skipped tests in the guest
 //
 // A package's directory may stand in place of a tier.
@@ -18,6 +21,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 )
 
@@ -36,7 +40,7 @@ func main() {
 
 func command(ctx context.Context, arguments []string) error {
 	if len(arguments) == 0 {
-		return errors.New("want short, short-race, flakes, full, guest, parallel or check")
+		return errors.New("want short, short-race, flakes, full, guest, parallel, generators, search, found or check")
 	}
 	if arguments[0] == "check" {
 		skips := newSkips(ctx, allGuests)
@@ -52,6 +56,9 @@ func command(ctx context.Context, arguments []string) error {
 	tree, err := readTree(".")
 	if err != nil {
 		return err
+	}
+	if slices.Contains([]string{"generators", "search", "found"}, arguments[0]) {
+		return runSearchCommand(ctx, os.Stdout, tree, arguments)
 	}
 	if err := checkPlan(tree); err != nil {
 		return err

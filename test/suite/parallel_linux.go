@@ -38,9 +38,9 @@ func runInParallel(ctx context.Context, out io.Writer, dir string, names []strin
 	}
 	defer os.RemoveAll(temporary) //nolint:errcheck // it holds only the binary
 
-	binary := filepath.Join(temporary, filepath.Base(dir)+".test")
-	if output, err := exec.CommandContext(ctx, "go", "test", "-C", dir, "-c", "-vet=off", "-o", binary).CombinedOutput(); err != nil {
-		return fmt.Errorf("compile %s: %w\n%s", dir, err, output)
+	binary, err := compileTests(ctx, dir, temporary)
+	if err != nil {
+		return err
 	}
 
 	skips := newSkips(ctx, allGuests)
@@ -69,13 +69,25 @@ func runInParallel(ctx context.Context, out io.Writer, dir string, names []strin
 	return errors.Join(cmp.Or(interrupted, errors.Join(errs...)), skips.finish(out))
 }
 
-// runOneTest runs one test or subtest of a test binary, and returns its events as "go test -json" prints them.
-func runOneTest(ctx context.Context, binary, dir, name string) (events []byte, _ error) {
+// compileTests builds a package's test binary in the directory "into", and returns its path.
+func compileTests(ctx context.Context, dir, into string) (binary string, _ error) {
+	binary = filepath.Join(into, strings.ReplaceAll(dir, "/", "-")+".test")
+	if output, err := exec.CommandContext(ctx, "go", "test", "-C", dir, "-c", "-vet=off", "-o", binary).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("compile %s: %w\n%s", dir, err, output)
+	}
+
+	return binary, nil
+}
+
+// runOneTest runs one test or subtest of a test binary, with further environment variables. It returns the events as
+// "go test -json" prints them.
+func runOneTest(ctx context.Context, binary, dir, name string, env ...string) (events []byte, _ error) {
 	pattern := "^" + strings.ReplaceAll(name, "/", "$/^") + "$"
 
 	cmd := exec.CommandContext(ctx, "go", "tool", "test2json", "-t", "-p", dir, binary, "-test.v=test2json", "-test.timeout=1h", "-test.run="+pattern)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "LIBNETWORK_HOST_SLOTS=") // the number of jobs is the limit
+	cmd.Env = append(cmd.Env, env...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 
 	events, err := cmd.CombinedOutput()

@@ -101,9 +101,9 @@ func fullOnly() []string {
 	}
 }
 
-// inOtherParts are the packages that the full form leaves to another part of `make long`.
+// inOtherParts are the packages that the full form leaves to another part of `make long`, or to `make search`.
 func inOtherParts() []string {
-	return []string{"test/deploy", "test/gossip", "test/histories", "test/faults", "test/parity", "test/guest/vm"} // scripts/long-part names them
+	return []string{"test/deploy", "test/gossip", "test/histories", "test/faults", "test/parity", "test/guest/vm"}
 }
 
 // runsUnderWine reports whether a test file is built only by the step engine/wine.

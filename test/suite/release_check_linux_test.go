@@ -19,7 +19,7 @@ type releaseTree struct {
 }
 
 func newReleaseTree(t *testing.T) releaseTree {
-	r := releaseTree{newLongTree(t), []string{"deadcode", "make-test", "faults", "seeds/parity"}}
+	r := releaseTree{newLongTree(t), []string{"deadcode", "make-test", "faults", "found"}}
 	list := regexp.MustCompile(`(?m)^release="[^"]*"`)
 	r.write("scripts/long", list.ReplaceAllString(readSource(t, "scripts/long"), `release="`+strings.Join(r.parts, " ")+`"`))
 
@@ -107,7 +107,7 @@ func TestReleaseCheckContinues(t *testing.T) {
 
 			out := r.check(interruption.status, r.parts[:at+1], "FAIL=deadcode", "AT=faults", "HAPPENS="+interruption.script)
 			if interruption.status > 0 {
-				r.wantTexts(out, "deadcode FAILED 100 s "+commit, "faults interrupted 100 s -", "seeds/parity not run - -",
+				r.wantTexts(out, "deadcode FAILED 100 s "+commit, "faults interrupted 100 s -", "found not run - -",
 					"bin/long/deadcode.log\nFAILED: TestOf deadcode\n", "Not fit for release")
 			}
 
@@ -133,7 +133,7 @@ func TestReleaseCheckAfterAFix(t *testing.T) {
 
 	// A pass counts neither before SINCE, nor on another branch.
 	r.commit("next")
-	r.check(0, []string{"make-test", "seeds/parity"}, "SINCE="+fix)
+	r.check(0, []string{"make-test", "found"}, "SINCE="+fix)
 	r.git("reset", "--soft", first)
 	r.commit("branch")
 	r.check(0, r.parts, "SINCE="+first)

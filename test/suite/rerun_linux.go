@@ -3,11 +3,13 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"slices"
 	"strings"
 
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
@@ -44,7 +46,7 @@ func (r *report) rerun(pkg string, names ...string) string {
 		return "sudo make race TIERS=" + r.tier.name
 	}
 	command := "sudo"
-	for _, name := range []string{"LIBNETWORK_LONG", "LIBNETWORK_DOCKER", "LIBNETWORK_FIRST_SEED", "RAPID_SEED", "RAPID_CHECKS"} {
+	for _, name := range []string{"LIBNETWORK_LONG", "LIBNETWORK_DOCKER", kerneltest.SeedsVariable, "RAPID_SEED", "RAPID_CHECKS"} {
 		if value := os.Getenv(name); value != "" {
 			command += " " + name + "=" + shellcmd.Word(value)
 		}
@@ -59,17 +61,25 @@ func (r *report) rerun(pkg string, names ...string) string {
 	return command
 }
 
-// nameFailures appends the failed tests to the file that failuresVariable names, or else prints them.
-func (r *report) nameFailures() error {
-	text, path := strings.Join(r.failures, ""), os.Getenv(failuresVariable)
-	if path == "" {
-		r.printf("%s", text)
-		return nil
+// nameFailures names the failed tests, with the commands that repeat them.
+func (r *report) nameFailures() error { return nameFailures(r.out, strings.Join(r.failures, "")) }
+
+// nameFailures appends text to the file that failuresVariable names, or else prints it.
+func nameFailures(out io.Writer, text string) error {
+	if path := os.Getenv(failuresVariable); path != "" {
+		return appendToFile(path, text)
 	}
+
+	_, err := io.WriteString(out, text)
+	return err
+}
+
+func appendToFile(path, text string) error {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
 	}
+
 	_, err = file.WriteString(text)
 	return errors.Join(err, file.Close())
 }

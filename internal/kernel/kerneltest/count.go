@@ -3,7 +3,6 @@ package kerneltest
 import (
 	"os"
 	"testing"
-	"time"
 )
 
 // NeedsLong is the reason with which NeedLong skips a test.
@@ -24,16 +23,4 @@ func Count(short, long int) int {
 		return long
 	}
 	return short
-}
-
-// Seed returns and logs the seed for a test's random input. It is fixed by default, so that the result depends only on
-// the code. With LIBNETWORK_LONG it comes from the clock.
-func Seed(t testing.TB) uint64 {
-	t.Helper()
-	seed := uint64(1)
-	if Count(0, 1) > 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	t.Logf("seed %d", seed)
-	return seed
 }

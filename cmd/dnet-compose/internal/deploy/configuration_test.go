@@ -180,24 +180,17 @@ func TestEmptyDirectoryIsCreated(t *testing.T) {
 	})
 }
 
-// TestGeneratedWritableMounts runs stories about writable mounts that both sides change. To repeat one, name its subtest.
+// TestGeneratedWritableMounts runs stories about writable mounts that both sides change.
 func TestGeneratedWritableMounts(t *testing.T) {
 	const edits = 8
-	first := kerneltest.Seed(t) % 1e6
 	tally := story.Tally{}
 
 	// A container writes at its stop during an up with --overwrite-files: to another file, and to the overwritten one.
-	seeds := []uint64{782944, 263365}
-	for i := range countSeeds(4, 200) {
-		seeds = append(seeds, first+i)
-	}
-	for _, seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			withSite(t, func(s *fakeSite) {
-				s.useLaptop("alice")
-				story.RunWritable(s.t, checkoutSite{s}, seed, edits, tally)
-			})
+	kerneltest.PlayStories(t, listSeeds(4, 20, 782944, 263365), func(t *testing.T, seed uint64) {
+		withSite(t, func(s *fakeSite) {
+			s.useLaptop("alice")
+			story.RunWritable(s.t, checkoutSite{s}, seed, edits, tally)
 		})
-	}
+	})
 	t.Log(tally)
 }

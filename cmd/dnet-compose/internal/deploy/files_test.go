@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -33,24 +32,16 @@ func (s *fakeSite) stateOf(h *fakeHost) string {
 	return filepath.Join(h.root, "state")
 }
 
-// TestGeneratedCheckouts runs stories about mounted files on simulated hosts. To repeat one, name its subtest.
+// TestGeneratedCheckouts runs stories about mounted files on simulated hosts.
 func TestGeneratedCheckouts(t *testing.T) {
 	const edits = 8
-	first := kerneltest.Seed(t) % 1e6
 	tally := story.Tally{}
 
-	for i := range countSeeds(4, 300) {
-		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
-			withSite(t, func(s *fakeSite) { story.RunCheckouts(s.t, s, first+i, edits, tally) })
-		})
-	}
+	kerneltest.PlayStories(t, listSeeds(4, 30), func(t *testing.T, seed uint64) {
+		withSite(t, func(s *fakeSite) { story.RunCheckouts(s.t, s, seed, edits, tally) })
+	})
 
-	t.Log(tally)
-	for _, what := range []string{"refused files", "removed versions", "files that stay"} {
-		if tally[what] == 0 && tally["ups"] > 1000 {
-			t.Errorf("no story has %s", what)
-		}
-	}
+	wantEach(t, tally, "refused files", "removed versions", "files that stay")
 }
 
 func TestFilesFromTwoHosts(t *testing.T) {

@@ -19,25 +19,13 @@ import (
 // may write to, delete, run or join what the other has, and one that asks for nothing of the other's is never refused.
 func TestGeneratedTargets(t *testing.T) {
 	const commands = 10
-	first := kerneltest.Seed(t) % 1e6
 	tally := story.Tally{}
 
-	seeds := []uint64{1, 2, 3}
-	for i := range countSeeds(1, 300) {
-		seeds = append(seeds, 100+first+i)
-	}
-	for _, seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			withShop(t, func(s *fakeSite) { newTargetStory(s, seed, tally).play(commands) })
-		})
-	}
+	kerneltest.PlayStories(t, listSeeds(4, 30), func(t *testing.T, seed uint64) {
+		withShop(t, func(s *fakeSite) { newTargetStory(s, seed, tally).play(commands) })
+	})
 
-	t.Log(tally)
-	for _, what := range []string{"refused a volume", "refused a path", "refused a network", "refused beside a target that is down", "kept volumes", "builds of one tag"} {
-		if tally[what] == 0 && tally["commands"] > 1000 {
-			t.Errorf("no story has %s", what)
-		}
-	}
+	wantEach(t, tally, "refused a volume", "refused a path", "refused a network", "refused beside a target that is down", "kept volumes", "builds of one tag")
 }
 
 // drawnTarget is what a target's Compose file and hosts say.

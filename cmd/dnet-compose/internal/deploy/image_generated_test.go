@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
@@ -18,21 +17,15 @@ func (s *fakeSite) Down() {
 	}
 }
 
-// TestGeneratedImages runs stories of images on simulated hosts. To repeat one, name its subtest.
+// TestGeneratedImages runs stories of images on simulated hosts.
 func TestGeneratedImages(t *testing.T) {
 	const edits = 8
 
-	first := kerneltest.Seed(t) % 1e6
 	tally := story.Tally{}
 
-	seeds := []uint64{257752} // the database gets a copy of a pulled image, which has lost its digest
-	for i := range countSeeds(4, 300) {
-		seeds = append(seeds, first+i)
-	}
-	for _, seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			withSite(t, func(s *fakeSite) { story.RunImages(s.t, s, seed, edits, tally) })
-		})
-	}
+	// In the story of the named seed, the database gets a copy of a pulled image, which has lost its digest.
+	kerneltest.PlayStories(t, listSeeds(4, 30, 257752), func(t *testing.T, seed uint64) {
+		withSite(t, func(s *fakeSite) { story.RunImages(s.t, s, seed, edits, tally) })
+	})
 	t.Log(tally)
 }

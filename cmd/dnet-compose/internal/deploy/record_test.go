@@ -17,17 +17,14 @@ import (
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
-// TestGeneratedHistories runs histories on simulated hosts. To repeat one, name its subtest.
+// TestGeneratedHistories runs histories on simulated hosts.
 func TestGeneratedHistories(t *testing.T) {
 	const events = 6
 
-	first := kerneltest.Seed(t) % 1e6
 	tally := story.Tally{}
-	for i := range countSeeds(6, 300) {
-		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
-			withSite(t, func(s *fakeSite) { story.RunHistory(s.t, s, s, first+i, events, tally) })
-		})
-	}
+	kerneltest.PlayStories(t, listSeeds(6, 30), func(t *testing.T, seed uint64) {
+		withSite(t, func(s *fakeSite) { story.RunHistory(s.t, s, s, seed, events, tally) })
+	})
 	t.Log(tally)
 }
 
