@@ -74,7 +74,7 @@ func TestManyFilesAndContainers(t *testing.T) {
 
 // BenchmarkGoalImageMemory measures the peak memory of both ends while they pass an image of 1 GB.
 func BenchmarkGoalImageMemory(b *testing.B) {
-	const goal = 100 // MiB
+	const limit = 100 // MiB
 	for b.Loop() {
 		p := project{newFleet(b, 2), b, "site"}
 		image(b, p.fleet[0], "box", "one")
@@ -89,8 +89,8 @@ func BenchmarkGoalImageMemory(b *testing.B) {
 		}
 		b.ReportMetric(0, "ns/op")
 		b.ReportMetric(float64(peak), "MiB")
-		if peak == 0 || peak > goal {
-			b.Errorf("the peak is %d MiB; the goal is %d", peak, goal)
+		if peak == 0 || peak > limit {
+			b.Errorf("the peak is %d MiB; the limit is %d", peak, limit)
 		}
 	}
 }

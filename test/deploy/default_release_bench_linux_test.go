@@ -16,7 +16,7 @@ import (
 // compose of the previous release. It then times a release that crashes, until the old version serves again, and a release of the
 // proxy, the application and the database together.
 func BenchmarkGoalDefaultRelease(b *testing.B) {
-	const releaseGoal, crashGoal = 1.05, 15
+	const releaseLimit, crashLimit = 1.05, 15
 
 	hosts := newRelease(b, 1, withContainerdStore(1)).fleet
 	installBuildx(b, hosts[0])
@@ -69,10 +69,10 @@ func BenchmarkGoalDefaultRelease(b *testing.B) {
 	b.ReportMetric(stats.Median(chains), "three-services-s")
 	b.ReportMetric(stats.Median(previousChains), "previous-three-services-s")
 
-	if ratio > releaseGoal {
-		b.Errorf("a release takes %.2f of the previous release's time; the goal is %.2f", ratio, releaseGoal)
+	if ratio > releaseLimit {
+		b.Errorf("a release takes %.2f of the previous release's time; the limit is %.2f", ratio, releaseLimit)
 	}
-	if slowest := slices.Max(crashes); slowest > crashGoal {
-		b.Errorf("the old version serves again after up to %.1f s; the goal is %d s", slowest, crashGoal)
+	if slowest := slices.Max(crashes); slowest > crashLimit {
+		b.Errorf("the old version serves again after up to %.1f s; the limit is %d s", slowest, crashLimit)
 	}
 }

@@ -67,9 +67,9 @@ func relaySSH(t testing.TB, h *host, roundTrip time.Duration) int {
 }
 
 // BenchmarkGoalReleaseFromLaptop releases a one-line change to an image of 300 MB on two hosts, in turn from the first
-// host and from a laptop that is 50 ms away. With -short, the image is too small for the goals.
+// host and from a laptop that is 50 ms away. With -short, the image is too small for the limits.
 func BenchmarkGoalReleaseFromLaptop(b *testing.B) {
-	const timeGoal, megabytesGoal, turns = 2, 5, 3
+	const timeLimit, megabytesLimit, turns = 2, 5, 3
 	const roundTrip = 50 * time.Millisecond
 
 	size := 300
@@ -130,8 +130,8 @@ func BenchmarkGoalReleaseFromLaptop(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(ratio, "time-ratio")
 	b.ReportMetric(megabytes, "MB")
-	if !testing.Short() && (ratio > timeGoal || megabytes > megabytesGoal) {
-		b.Errorf("takes %.2f of the time from a host, and passes %.1f MB; the goals are %d and %d",
-			ratio, megabytes, timeGoal, megabytesGoal)
+	if !testing.Short() && (ratio > timeLimit || megabytes > megabytesLimit) {
+		b.Errorf("takes %.2f of the time from a host, and passes %.1f MB; the limits are %d and %d",
+			ratio, megabytes, timeLimit, megabytesLimit)
 	}
 }

@@ -147,7 +147,7 @@ type timedRelease struct {
 // BenchmarkGoalRelease times a one-line release and its rollback, from a laptop to three hosts at once, with containerd's store. The
 // dnet compose of the previous release takes turns with the current one, which also deploys a large image.
 func BenchmarkGoalRelease(b *testing.B) {
-	const releaseGoal, largeGoal, rollbackGoal = 1.1, 1.15, 1.1
+	const releaseLimit, largeLimit, rollbackLimit = 1.1, 1.15, 1.1
 
 	hosts := newRelease(b, 3, withContainerdStore(1, 2, 3)).fleet
 	installBuildx(b, hosts[0])
@@ -194,14 +194,14 @@ func BenchmarkGoalRelease(b *testing.B) {
 		b.Logf("%s: releases %.1f s, rollbacks %.1f s", way.name, way.releases, way.rollbacks)
 	}
 
-	compare := func(name string, seconds, base []float64, goal float64) {
+	compare := func(name string, seconds, base []float64, limit float64) {
 		ratio := stats.Median(seconds) / stats.Median(base)
 		b.ReportMetric(ratio, name+"-ratio")
-		if ratio > goal {
-			b.Errorf("%s: the ratio is %.2f; the goal is %.2f", name, ratio, goal)
+		if ratio > limit {
+			b.Errorf("%s: the ratio is %.2f; the limit is %.2f", name, ratio, limit)
 		}
 	}
-	compare("release", small.releases, previous.releases, releaseGoal)
-	compare("large", large.releases, small.releases, largeGoal)
-	compare("rollback", small.rollbacks, previous.rollbacks, rollbackGoal)
+	compare("release", small.releases, previous.releases, releaseLimit)
+	compare("large", large.releases, small.releases, largeLimit)
+	compare("rollback", small.rollbacks, previous.rollbacks, rollbackLimit)
 }

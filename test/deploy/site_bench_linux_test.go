@@ -39,8 +39,8 @@ const nginxScript = `mkdir /run/nginx; cd /run/nginx; mkdir -p etc www tmp var/l
 type siteCost struct {
 	entries []*host
 	port    int
-	// goal is the highest allowed ratio to the CPU time of plain Compose.
-	goal float64
+	// limit is the highest allowed ratio to the CPU time of plain Compose.
+	limit float64
 
 	requests, ticks, bytes float64
 	// served has the bytes that each host's application has sent.
@@ -116,24 +116,24 @@ func (c *siteCost) takeSteadyTurn(b *testing.B, hosts []*host) {
 	addServed(1)
 }
 
-// report compares the cost with that of plain Compose, and with the goals.
+// report compares the cost with that of plain Compose, and with the limits.
 func (c *siteCost) report(b *testing.B, name string, plain *siteCost) {
-	const goalShare = 45
+	const limitShare = 45
 
 	cpu := (c.ticks / c.requests) / (plain.ticks / plain.requests)
 	b.ReportMetric(cpu, name+"-cpu-ratio")
 	b.ReportMetric(c.bytes/c.requests, name+"-B/request")
 	b.Logf("%s: %.2f of plain Compose's CPU time, and %.0f bytes between hosts", name, cpu, c.bytes/c.requests)
-	if cpu > c.goal {
-		b.Errorf("%s: %.2f of plain Compose's CPU time; the goal is %.2f", name, cpu, c.goal)
+	if cpu > c.limit {
+		b.Errorf("%s: %.2f of plain Compose's CPU time; the limit is %.2f", name, cpu, c.limit)
 	}
 
 	if total := c.served[0] + c.served[1] + c.served[2]; total > 0 {
 		share := 100 * slices.Max(c.served[:]) / total
 		b.ReportMetric(share, name+"-busiest-%")
 		b.Logf("%s: the busiest application has served %.0f %%", name, share)
-		if share > goalShare {
-			b.Errorf("%s: one application has served %.0f %% of the requests; the goal is %d %%", name, share, goalShare)
+		if share > limitShare {
+			b.Errorf("%s: one application has served %.0f %% of the requests; the limit is %d %%", name, share, limitShare)
 		}
 	}
 }
@@ -150,7 +150,7 @@ func (c *siteCost) tableRow(title string, plain *siteCost) string {
 // BenchmarkGoalSite measures a request to nginx in front of an application, on three hosts: with clients at all hosts, with
 // all clients at one, and with prefer-local. The baseline is plain Compose on a host without dnet.
 func BenchmarkGoalSite(b *testing.B) {
-	const goalLocalBytes = 100
+	const limitLocalBytes = 100
 
 	p := project{newFleet(b, 3), b, "proxied"}
 	p.fleet[0].Run(b, nginxScript)
@@ -177,9 +177,9 @@ func BenchmarkGoalSite(b *testing.B) {
 
 	first := p.fleet[0]
 	plain := &siteCost{entries: []*host{alone, alone, alone}, port: 8080}
-	atAll := &siteCost{entries: p.fleet, port: 8081, goal: 1.3}
-	atOne := &siteCost{entries: []*host{first, first, first}, port: 8081, goal: 3.9}
-	near := &siteCost{entries: p.fleet, port: 8082, goal: 1.1}
+	atAll := &siteCost{entries: p.fleet, port: 8081, limit: 1.3}
+	atOne := &siteCost{entries: []*host{first, first, first}, port: 8081, limit: 3.9}
+	near := &siteCost{entries: p.fleet, port: 8082, limit: 1.1}
 	for b.Loop() {
 		for range (*rounds + 1) / 2 {
 			// The other deployments' turns give the hosts time to forget where the last clients have arrived.
@@ -195,8 +195,8 @@ func BenchmarkGoalSite(b *testing.B) {
 	atAll.report(b, "all-hosts", plain)
 	atOne.report(b, "one-host", plain)
 	near.report(b, "prefer-local", plain)
-	if bytes := near.bytes / near.requests; bytes >= goalLocalBytes {
-		b.Errorf("prefer-local: %.0f bytes between hosts for each request; the goal is under %d", bytes, goalLocalBytes)
+	if bytes := near.bytes / near.requests; bytes >= limitLocalBytes {
+		b.Errorf("prefer-local: %.0f bytes between hosts for each request; the limit is under %d", bytes, limitLocalBytes)
 	}
 
 	if *docs != "" {
@@ -208,7 +208,7 @@ func BenchmarkGoalSite(b *testing.B) {
 // BenchmarkGoalStartWithVIPs times "docker run" on a network with a service, against the previous release. Each release
 // has a host, and they take turns. A third host leads etcd, so that neither has that advantage.
 func BenchmarkGoalStartWithVIPs(b *testing.B) {
-	const goal = 1.05
+	const limit = 1.05
 
 	previous := binaries.Previous(b)
 	f := newFleet(b, 3, func(h *host) { install(b, h, previous) })
@@ -238,7 +238,7 @@ func BenchmarkGoalStartWithVIPs(b *testing.B) {
 	ratio := stats.Median(ratios)
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(ratio, "ratio")
-	if ratio > goal {
-		b.Errorf("a start takes %.2f of the previous release's time; the goal is %.2f", ratio, goal)
+	if ratio > limit {
+		b.Errorf("a start takes %.2f of the previous release's time; the limit is %.2f", ratio, limit)
 	}
 }

@@ -80,8 +80,8 @@ func watchOutage(b *testing.B, client, address string) (longest func() time.Dura
 // floating address and one of keepalived. Both lead to the same backends on the other hosts.
 func BenchmarkGoalFloatingAddress(b *testing.B) {
 	for _, fault := range []struct {
-		name string
-		goal time.Duration
+		name  string
+		limit time.Duration
 		// systemd says that the daemon learns of the shutdown, and clean that the programs end before the power does.
 		systemd, clean bool
 	}{
@@ -94,8 +94,8 @@ func BenchmarkGoalFloatingAddress(b *testing.B) {
 			for b.Loop() {
 				floating, vrrp := floatingOutage(b, fault.systemd, fault.clean)
 				ours, theirs = max(ours, floating), max(theirs, vrrp)
-				if floating > fault.goal || (!fault.clean && floating > vrrp) {
-					b.Errorf("the client was not served for %v, and with keepalived for %v; want at most %v", floating, vrrp, fault.goal)
+				if floating > fault.limit || (!fault.clean && floating > vrrp) {
+					b.Errorf("the client was not served for %v, and with keepalived for %v; want at most %v", floating, vrrp, fault.limit)
 				}
 			}
 			b.ReportMetric(ours.Seconds(), "s-dnet")

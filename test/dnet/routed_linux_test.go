@@ -206,7 +206,7 @@ func TestRoutedAddress(t *testing.T) {
 // BenchmarkGoalRoutedAddress measures for how long a client beyond a router is not served when the holder of a routed address loses power,
 // and with it one of three etcd members and one of three backends.
 func BenchmarkGoalRoutedAddress(b *testing.B) {
-	const goal = 5 * time.Second
+	const limit = 5 * time.Second
 	var longest time.Duration
 	for b.Loop() {
 		s := newRoutedSite(b, routed4)
@@ -219,8 +219,8 @@ func BenchmarkGoalRoutedAddress(b *testing.B) {
 		<-time.After(time.Second) // until the connections that were under way have ended
 		took := outage()
 		longest = max(longest, took)
-		if took > goal {
-			b.Errorf("the client was not served for %v; want at most %v\n%s", took, goal, s.except(first)[0].daemon.log)
+		if took > limit {
+			b.Errorf("the client was not served for %v; want at most %v\n%s", took, limit, s.except(first)[0].daemon.log)
 		}
 		for _, m := range s.except(first) {
 			m.stop(syscall.SIGKILL) // or it waits for the store when it leaves

@@ -68,7 +68,7 @@ func BenchmarkGoalOutsideName(b *testing.B) {
 // BenchmarkGoalForeignContainer measures the CPU time that the daemon spends while a container on Docker's own bridge is
 // started and removed. It separately reports the CPU time that an idle cluster member uses in the same period.
 func BenchmarkGoalForeignContainer(b *testing.B) {
-	const containers, goal = 20, 15 * time.Millisecond
+	const containers, limit = 20, 15 * time.Millisecond
 	for _, firewall := range []string{"nftables", "iptables"} {
 		b.Run(firewall, func(b *testing.B) {
 			s := newFirewallSite(b)
@@ -93,8 +93,8 @@ func BenchmarkGoalForeignContainer(b *testing.B) {
 				each := (total - rest) / containers
 				b.ReportMetric(rest.Seconds()*1000/containers, "rest-ms")
 				b.ReportMetric(each.Seconds()*1000, "cpu-ms")
-				if each > goal {
-					b.Errorf("a container costs the daemon %v of CPU time, want at most %v", each, goal)
+				if each > limit {
+					b.Errorf("a container costs the daemon %v of CPU time, want at most %v", each, limit)
 				}
 			}
 		})

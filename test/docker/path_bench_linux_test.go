@@ -78,14 +78,14 @@ func BenchmarkGuardPacketPath(b *testing.B) {
 	kerneltest.RequireRoot(b)
 	ok(b, mountProc())
 	var missed []string
-	// Apart from the goals, since a failure prints the logs of all engines.
+	// Apart from the limits, since a failure prints the logs of all engines.
 	b.Run("all", func(b *testing.B) { missed = comparePaths(b) })
 	for _, text := range missed {
 		b.Error(text)
 	}
 }
 
-// comparePaths returns the goals that were missed.
+// comparePaths returns the limits that were exceeded.
 func comparePaths(b *testing.B) []string {
 	r, versions := newRack(b), make(map[string]string)
 	r.byHand()
@@ -112,7 +112,7 @@ func comparePaths(b *testing.B) []string {
 		pages.ReplaceTable(b, *pathDocs+"/performance.md", summary)
 		pages.ReplaceTable(b, *pathDocs+"/internals/benchmarks.md", details)
 	}
-	return missedGoals(probes)
+	return exceededLimits(probes)
 }
 
 // measure returns the probes by "scene/path/load".

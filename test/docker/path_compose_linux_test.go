@@ -170,17 +170,17 @@ func BenchmarkGoalComposePath(b *testing.B) {
 	}
 }
 
-// composeTable returns the ratios in Markdown, and fails the benchmark for each that misses its goal.
+// composeTable returns the ratios in Markdown, and fails the benchmark for each that exceeds its limit.
 func composeTable(b *testing.B, plain, withVIP measured) string {
-	cell := func(m measured, row composeRow, goals [2]float64) string {
-		if goals[0] == 0 {
+	cell := func(m measured, row composeRow, limits [2]float64) string {
+		if limits[0] == 0 {
 			return ""
 		}
 		var ratios [2]float64
 		for i, load := range []string{loadTCP, loadConnect} {
 			ratios[i] = m[row.path+"/"+load].against(m["docker/"+row.baseline+"/"+load])
-			if exceeds(ratios[i], goals[i]) {
-				b.Errorf("%s, %s: %.2f, want at most %.2f", row.title, load, ratios[i], goals[i])
+			if exceeds(ratios[i], limits[i]) {
+				b.Errorf("%s, %s: %.2f, want at most %.2f", row.title, load, ratios[i], limits[i])
 			}
 		}
 		return figure(ratios[0]) + " / " + figure(ratios[1])

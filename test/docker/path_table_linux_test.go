@@ -75,7 +75,7 @@ func detailTables(m measured) string {
 	return trips + "\n" + connections
 }
 
-func missedGoals(m measured) (missed []string) {
+func exceededLimits(m measured) (missed []string) {
 	atMost := func(what string, got, most float64) {
 		if most > 0 && exceeds(got, most) {
 			missed = append(missed, fmt.Sprintf("%s: %.2f, want at most %.2f", what, got, most))
