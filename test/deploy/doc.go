@@ -23,10 +23,10 @@
 //   - After a disrupted "rollback", both "rollback" and "up" can finish.
 //   - The repeated command finishes the job, and a third one does nothing.
 //
-// "make test" runs 18 seeds against simulated hosts in virtual time (cmd/dnet-compose/internal/deploy), and "make long
-// ONLY=full-generated" about 400. With the race detector, each generated test of that package runs a tenth of its seeds. These runs
-// also check that "up" takes each backend out of load balancing and drains its connections before stopping it, and that no
-// running backend is left out afterwards.
+// "make test" plays a few fixed seeds on simulated hosts in virtual time (cmd/dnet-compose/internal/deploy), and "make long
+// ONLY=full-generated" some dozens. "make search" plays new seeds, on real hosts too. The simulated runs also check that "up"
+// takes each backend out of load balancing and drains its connections before stopping it, and that no running backend is left
+// out afterwards.
 //
 // Other tests disrupt an update, a move and a rollback at every second request, and in the long form at each.
 // TestLargeProject moves 30 databases and rolls back 30 services on 30 hosts in the long form.
@@ -42,13 +42,12 @@
 // from other hosts without files, and runs the commands that refusals print. On simulated hosts it also deploys from another
 // directory and under another login, runs a task, reverts hosts to snapshots, starts old containers, and uses plain Compose
 // after "down". A rollback must end with what ran before the last change, the database must never start on older or missing
-// data unless the command says so, and no row may be lost. "make test" runs 6 seeds in simulation. The long form runs 300,
-// and 3 on real hosts.
+// data unless the command says so, and no row may be lost.
 //
 // TestGeneratedCheckouts deploys one mounted directory from two hosts, as two logins, and from fresh clones that are older,
 // lack an ignored key, or have lost the mount. It checks that a host keeps a copy of each version that a command removes,
-// that a checkout removes only versions that it knows, and that it is never refused its own files. "make test" runs 4 seeds
-// in simulation. The long form runs 300, and one on real hosts with sudo.
+// that a checkout removes only versions that it knows, and that it is never refused its own files. It runs in simulation,
+// and on real hosts with sudo.
 //
 // TestGeneratedHolds, on real hosts only, has a client that resolves a name once, and kills the command, the agent or the daemon
 // while new connections wait.
@@ -63,7 +62,7 @@
 // TestContainerSeesDockersBridge and TestHostSeesDockersBridge compare one host's network in the same way: what a container sees,
 // and who reaches it from each of the host's links after other programs have added their firewall rules.
 //
-// "make test" plays one short sequence. "make long ONLY=deploy-compare" plays three new seeds at each commit, which choose the
+// "make test" plays one short sequence. "make long ONLY=deploy-compare" plays three fixed seeds, which choose the
 // placement, the conditions and the commands. Every third runs from a machine outside the cluster. TestHelpOfCompose fails
 // if Compose's help has a command or flag that "dnet compose" neither accepts nor refuses with a reason.
 //
