@@ -158,6 +158,7 @@ func (systemCheck) sandbox(sb *Sandbox) error {
 	return refuse(
 		request{"network namespaces", sb.Namespace.Kind != cnm.NoNamespace && sb.Namespace.Kind != cnm.HostNamespace},
 		request{"published ports", len(sb.PortBindings) > 0},
+		request{"allow-lists", sb.AllowList != nil},
 	)
 }
 

@@ -56,6 +56,7 @@ func TestUnsupportedInEngine(t *testing.T) {
 	wantUnsupported(t, errorOf(e.AddContainer(ctx, "db", engine.WithNetwork(n), engine.Publish("8080:80"))), "published ports")
 	wantUnsupported(t, errorOf(e.AddContainer(ctx, "db", engine.WithNamespace("/run/netns/db"))), "network namespaces")
 	wantUnsupported(t, www.SetNamespace(ctx, "/run/netns/db"), "network namespaces")
+	wantUnsupported(t, www.SetEgress(ctx), "allow-lists")
 	wantUnsupported(t, www.Command(ctx, "true").Run(), "network namespaces")
 	wantUnsupported(t, www.Connect(ctx, n, engine.WithService("front")), "services")
 	wantUnsupported(t, www.Connect(ctx, n, engine.WithAlias("front")), "aliases in the embedded DNS server")
