@@ -74,6 +74,9 @@ func (d *daemon) open(ctx context.Context) error {
 	if s.engine, err = backend.Open(ctx, d.config, func(c *engine.Config) error { return d.configure(ctx, c) }); err != nil {
 		return err
 	}
+	if isFirst := d.Engine() == nil; isFirst {
+		d.replaceWireGuard(ctx, s.engine)
+	}
 	d.labels.Store(&d.config.Daemon.Labels)
 	s.life = newLifetimes(ctx, s.engine, d.log)
 	if d.dockerAPI.catalog != nil {
