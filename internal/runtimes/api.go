@@ -160,6 +160,7 @@ type listed struct {
 	Names           []string
 	State           string
 	Labels          map[string]string
+	HostConfig      struct{ NetworkMode string }
 	NetworkSettings struct {
 		Networks map[string]struct{ NetworkID, EndpointID string }
 	}

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"net/url"
+	"slices"
 	"syscall"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/process"
 	"github.com/docker/libnetwork/internal/runtimes/containerstate"
 	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
@@ -36,6 +38,10 @@ func ContainerState(ctx context.Context, o Options, q containerstate.Query) cont
 
 	ctx, cancel := context.WithTimeout(ctx, stateTime)
 	defer cancel()
+	if q.ByName {
+		return client.describeRunning(ctx, q.Key)
+	}
+
 	reply, err := get[stateReply](ctx, client, "/containers/"+url.PathEscape(q.Key)+"/json")
 	// A query that names a network is only about the containers on it. After an error, the reply lists no networks.
 	if _, attached := reply.NetworkSettings.Networks[q.Network]; q.Network != "" && !attached {
@@ -51,6 +57,18 @@ func ContainerState(ctx context.Context, o Options, q containerstate.Query) cont
 		return containerstate.Description{Text: "it was removed", Cause: containerstate.Removed}
 	case errors.Is(err, dockerapi.ErrStopped), errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ENOENT):
 		return containerstate.Description{Text: "Docker is not running on its host", Cause: containerstate.DockerStopped}
+	}
+	return containerstate.Description{}
+}
+
+// describeRunning answers a query with ByName. It reads the list, because an inspect request would take a name such as "db" for
+// the beginning of an ID.
+func (a api) describeRunning(ctx context.Context, name string) containerstate.Description {
+	running, _ := a.list(ctx, filters{"status": {"running"}}) // after an error, the state is unknown
+	for _, c := range running {
+		if slices.Contains(c.Names, "/"+name) || c.Labels[cnm.LabelComposeService] == name {
+			return containerstate.DescribeNetworkMode(c.HostConfig.NetworkMode)
+		}
 	}
 	return containerstate.Description{}
 }

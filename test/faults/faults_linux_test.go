@@ -133,6 +133,9 @@ func (f fault) play(t *testing.T, s *site) {
 	}))
 	for _, want := range f.first {
 		t.Logf("host%d: %s", want.host, describe(said[want.host][:1]))
+		for _, found := range said[want.host] {
+			check(t, s.hosts[want.host].runAdvice(found.Fix))
+		}
 	}
 	check(t, testhost.Together(f.notes, s.awaitNote))
 	check(t, testhost.Together(f.lost, s.wantLoss)) // again, now that the hosts have noticed
@@ -316,7 +319,7 @@ func (s *site) wantLoss(r route) error {
 	if err == nil && (outcome == httpapi.OutcomeArrives || !strings.Contains(text, r.words)) {
 		err = fmt.Errorf("%q does not reach %s; want %q, and why says %s", r.from, r.to, r.words, text)
 	}
-	return err
+	return errors.Join(err, s.hosts[1].runAdvice(text))
 }
 
 // documentedFaults returns the check that names each documented fault, by cause. README.md has the faults that doctor names, and

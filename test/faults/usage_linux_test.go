@@ -21,6 +21,10 @@ func clientFaults() []fault {
 		name: "localhost", cause: "A client uses `localhost` for another container", do: inOrder(), undo: inOrder(),
 		lost: []route{{"client", "localhost:5432", "is the container itself"}},
 	}, {
+		name: "host-network", cause: "A client has `network_mode: host`", undo: noExtra(),
+		do: inOrder(on(1, "docker run -d --name extra --network host --label com.docker.compose.service=agent box busybox sleep 600"),
+			on(1, `dnet why agent db:80 2>&1 | grep "is on none of dnet's networks"`)),
+	}, {
 		name: "host-port", cause: "A client uses the published port with a container's name", do: extra("--network shop -p 8081:80"), undo: noExtra(),
 		lost: []route{{"client", "extra:8081", "it listens on TCP port 80"}},
 	}, {

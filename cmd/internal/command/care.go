@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/internal/setup"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 func (a *app) repairCommand() *cobra.Command {
@@ -105,6 +107,10 @@ With --rollback, list instead what stands in the way of installing the previous 
 	addFormat[httpapi.Finding](a, cmd, &form, "table")
 
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
+		if err := checkAnswers(ctx, c, firstAnswerTime); err != nil {
+			return err
+		}
+
 		var findings []httpapi.Finding
 		var err error
 		switch {
@@ -132,6 +138,22 @@ With --rollback, list instead what stands in the way of installing the previous 
 		return nil
 	})
 	return cmd
+}
+
+// firstAnswerTime is how long "dnet doctor" waits for a first sign of life from the daemon. The checks themselves may take longer.
+const firstAnswerTime = 10 * time.Second
+
+// checkAnswers returns an error if the daemon's socket is open, but a request that needs no work gets no answer within limit. It
+// leaves other errors to the next request.
+func checkAnswers(ctx context.Context, c *client.Client, limit time.Duration) error {
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+
+	if _, err := c.Version(limited); err == nil || limited.Err() == nil || ctx.Err() != nil {
+		return nil
+	}
+	silence := fmt.Errorf("the daemon has not answered within %s: it is still starting, is frozen, or is out of file descriptors", limit)
+	return advise(cnm.E("", cnm.Timeout, silence), "read its log with: journalctl -u dnet; unless it is starting, restart it: systemctl restart dnet")
 }
 
 // examine returns the findings of "dnet doctor". With fix, it opens the firewall where a finding asks for that, and

@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"syscall"
 
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/util/durable"
@@ -157,7 +158,9 @@ func (i *inspection) run() []Damage {
 			return err
 		}},
 	} {
-		if cause := i.check(file.name, file.check); cause != nil {
+		if cause := i.check(file.name, file.check); isShortage(cause) {
+			return i.found // the next pass reads the rest
+		} else if cause != nil {
 			return append(i.found, Damage{File: i.dir.file(file.name), Cause: cause, Advice: file.advice, Fatal: true})
 		}
 	}
@@ -165,7 +168,7 @@ func (i *inspection) run() []Damage {
 		_ = i.dir.Update(*host) // the record works without a checksum too
 	}
 	i.checkAuthorityKey(host, authority)
-	if _, err := i.dir.invitations(); err != nil {
+	if _, err := i.dir.invitations(); err != nil && !isShortage(err) {
 		i.replace(tokenFile, err, []byte("[]"), false) // its tokens are no longer valid
 	}
 	return i.found
@@ -174,13 +177,13 @@ func (i *inspection) run() []Damage {
 // checkAuthorityKey checks the CA key, which only etcd members need.
 func (i *inspection) checkAuthorityKey(host *Host, authority []byte) {
 	check := func(text []byte) error { _, err := ca.Load(authority, text); return err }
-	if _, cause := i.dir.read(authorityKeyFile, check); cause != nil && !host.Member {
+	if _, cause := i.dir.read(authorityKeyFile, check); cause != nil && !isShortage(cause) && !host.Member {
 		if i.repair { // the next pass tries again after an error
 			_, _ = os.Remove(i.dir.file(authorityKeyFile)), os.Remove(i.dir.spare().file(authorityKeyFile))
 		}
 		return
 	}
-	if cause := i.check(authorityKeyFile, check); cause != nil && !errors.Is(cause, errMissing) { // a new member has yet to fetch it
+	if cause := i.check(authorityKeyFile, check); cause != nil && !isShortage(cause) && !errors.Is(cause, errMissing) { // a new member has yet to fetch it
 		i.found = append(i.found, Damage{File: i.dir.file(authorityKeyFile), Cause: cause, Advice: adviseFetch})
 	}
 }
@@ -195,12 +198,23 @@ func (i *inspection) check(name string, check func([]byte) error) (cause error) 
 		}
 		return nil
 	}
+	if isShortage(cause) {
+		return cause
+	}
+
 	text, err := spare.read(name, check)
-	if err != nil {
+	if isShortage(err) {
+		return err
+	} else if err != nil {
 		return cause
 	}
 	i.replace(name, cause, text, name != authorityKeyFile)
 	return nil
+}
+
+// isShortage reports whether a file could not be read for lack of descriptors or memory, which says nothing about the file.
+func isShortage(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
 }
 
 // replace reports a damaged file whose right content is known, and in a repair writes that.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cluster"
@@ -73,8 +74,9 @@ func (x *examination) silenceAdvice(c diag.PingTest) string {
 			return found.fix
 		}
 	}
-	trace := shellcmd.Line("dnet why", c.Sender.Called(), c.Asked[0].String())
-	return cmp.Or(c.Cause.Fix, x.tunnelAdvice("no check on this host has shown a cause; follow a ping through both hosts: "+trace))
+	const anyPort = 80 // the command takes no ping, and the fault lies before the port
+	trace := shellcmd.Line("dnet why", c.Sender.Called(), netip.AddrPortFrom(c.Asked[0], anyPort).String())
+	return cmp.Or(c.Cause.Fix, x.tunnelAdvice("no check on this host has shown a cause; follow a packet through both hosts: "+trace))
 }
 
 // explainLostPings sets the Cause of each ping test that got no reply.

@@ -27,6 +27,9 @@ func TestWhyRepeatsWhatTheRuntimeKnows(t *testing.T) {
 		t.Helper()
 		options := h.Options()
 		options.Inspect = func(_ context.Context, q containerstate.Query) containerstate.Description {
+			if q.ByName {
+				return containerstate.Description{}
+			}
 			return containerstate.Description{Text: state + "the state of " + q.Key, Cause: cause}
 		}
 
@@ -48,6 +51,25 @@ func TestWhyRepeatsWhatTheRuntimeKnows(t *testing.T) {
 	state = "it is running, says " // as after "docker network disconnect"
 	wantAdvice("", "db", "worker", "connect it to the network again")
 	wantAdvice(containerstate.CheckFailed, "db", "worker", "connect it to the network again")
+}
+
+func TestWhyNamesAContainerOnNoNetworkOfOurs(t *testing.T) {
+	h := town(t)
+	for mode, want := range map[string]string{
+		"host":           "(network_mode: host), and so is on none of dnet's networks",
+		"bridge":         `with Docker's network "bridge", and so is on none of dnet's networks`,
+		"container:1234": `namespace of container "1234"`,
+	} {
+		options := h.Options()
+		options.Inspect = func(context.Context, containerstate.Query) containerstate.Description {
+			return containerstate.DescribeNetworkMode(mode)
+		}
+
+		_, err := why.Explain(t.Context(), options, "agent", "db", diagtest.PortWeb, "tcp")
+		if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, "not found") {
+			t.Errorf("with the network mode %s, why says: %s", mode, got)
+		}
+	}
 }
 
 func TestUnreadyNameInEverySpelling(t *testing.T) {

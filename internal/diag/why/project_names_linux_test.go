@@ -42,3 +42,25 @@ func TestExplainNameOfTwoProjects(t *testing.T) {
 		}
 	}
 }
+
+// A copy of a database, started by hand with the service's name as its alias, gets none of the project's connections.
+func TestOwnProjectLeavesOutAPlainContainer(t *testing.T) {
+	h := diagtest.NewHost(t)
+	n := h.CreateNetwork(t, engine.Network{Name: "shop", NameClaims: cnm.NameClaims{{Name: "db", Projects: []string{"shop"}}}})
+	join := func(id, project, alias string) (*engine.Sandbox, *engine.Endpoint) {
+		var labels map[string]string
+		if project != "" {
+			labels = map[string]string{cnm.LabelComposeProject: project, cnm.LabelComposeService: alias, "com.docker.compose.config-hash": "1"}
+		}
+		return h.Join(t, engine.Sandbox{ContainerID: id, Runtime: cnm.Runtime{Labels: labels}},
+			engine.Endpoint{Name: id, NetworkID: n.ID, MyAliases: []string{alias}})
+	}
+	app, _ := join("shop-app-1", "shop", "app")
+	_, db := join("shop-db-1", "shop", "db")
+	join("restored", "", "db")
+
+	answer := fixture.Must[engine.Resolution](t)(h.Engine.Resolve(app.ID, "db"))
+	if len(answer.Addresses) != 1 || answer.Addresses[0] != db.IPv4.Addr() || answer.Project != "shop" {
+		t.Errorf("db resolves to %+v, want only %s", answer, db.IPv4.Addr())
+	}
+}

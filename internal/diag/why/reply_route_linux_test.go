@@ -57,3 +57,17 @@ func TestRepliesWithoutARouteAreNoArrival(t *testing.T) {
 		}
 	}
 }
+
+func TestDiscardedRepliesAreNoMissingDefaultRoute(t *testing.T) {
+	p := diagtest.NewHost(t)
+	kerneltest.Serve(t, p.Engine.Key(p.Sandbox), "web", diagtest.PortWeb)
+	diagtest.Shell(t, p.Namespace, "ip route replace default via "+kerneltest.NeighborIPv4+`
+		ip route add blackhole 203.0.113.1; ip route add prohibit 203.0.113.2; ip rule add to 203.0.113.3 unreachable`)
+
+	for client, kind := range map[string]string{"203.0.113.1": "blackhole", "203.0.113.2": "prohibit", "203.0.113.3": "unreachable"} {
+		e := fixture.Must[httpapi.Explanation](t)(why.Explain(t.Context(), p.Options(), client, kerneltest.HostIPv4, diagtest.PortPublished, "tcp"))
+		if e.Outcome == httpapi.OutcomeArrives || !strings.Contains(fmt.Sprint(e.Steps), kind) || strings.Contains(e.Next, "default route") {
+			t.Errorf("with a %s route, why says %+v", kind, e)
+		}
+	}
+}

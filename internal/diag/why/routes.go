@@ -194,6 +194,17 @@ func (w *walk) doubtMissingReplyRoute(client, dialed netip.Addr) bool {
 		return false
 	}
 
+	// A rule of the type unreachable fails a lookup as a missing route does, but the main table then has a route.
+	if _, inMainTable := w.Machine.Host.Way(cmp.Or(client, diag.AnywhereLike(dialed))); inMainTable || route.Discard != "" {
+		who := "clients on the Internet"
+		if client.IsValid() {
+			who = client.String()
+		}
+		what := fmt.Sprintf("a route or routing rule of the type %q discards the replies to %s", cmp.Or(route.Discard, "unreachable"), who)
+		w.trace.doubt(diag.PlaceHost, what, "remove it, unless it is intended; see: ip rule; ip route show table all")
+		return true
+	}
+
 	advice := "restore the host's default route; see: ip route"
 	if dialed.Is6() {
 		advice = "restore the host's IPv6 default route; forwarding turns router advertisements off, unless accept_ra is 2; see: ip -6 route"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/runtimes/containerstate"
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
@@ -175,11 +176,30 @@ func (c container) isCalled(name string) bool {
 }
 
 // notFoundError returns the error for a name that no container has. It says what became of the container that last had
-// the name, or else suggests similar names.
+// the name, or that Docker runs it on another network, or else suggests similar names.
 func (s *snapshot) notFoundError(ctx context.Context, name string) error {
+	var state containerstate.Description
+	if !s.SharedOnly { // another host learns only about the containers of cluster networks
+		state = s.options.FindRunning(ctx, name)
+	}
+	elsewhere := func(advice string) error {
+		return cnm.E("", cnm.NotFound, fmt.Errorf("container %q: %s, and so %s", name, state.Text, advice))
+	}
+
+	switch state.Cause {
+	case containerstate.HostNetwork:
+		return elsewhere(`is on none of dnet's networks, and resolves no container's name; let it use a published port, and trace that with "host" as the source`)
+	case containerstate.SharedNetwork:
+		return elsewhere("has that container's networks; name that one as the source")
+	}
+
 	if d, found := s.findDeparture(func(d cnm.Departure) bool { return containsName(d.Names, name) }); found {
 		what, advice := s.describeGone(ctx, d)
 		return cnm.E("", cnm.NotFound, fmt.Errorf("container %q: not found: %s; %s", name, what, advice))
+	}
+
+	if state.IsRunning() {
+		return elsewhere("is on none of dnet's networks; connect it to one")
 	}
 
 	validNames := []string{diag.PlaceHost, diag.PlaceOutside}

@@ -158,7 +158,8 @@ func (p projectNames) answer(prefix, name, suffix string, networks []claimedNetw
 		if n.ours != nil && len(out.networks) == 0 {
 			_, out.Ordered = resolver.NewView(nil, p.f.ownServices(p.scope, n.ours)).Lookup(prefix + own)
 		}
-		if found, _ := resolver.NewView(nil, p.f.namesIn(p.scope, n.layer, p.report, false)...).Lookup(prefix + own); len(found) > 0 {
+		found, _ := resolver.NewView(nil, p.f.namesIn(p.scope, n.layer, p.report, false)...).Lookup(prefix + own)
+		if found = p.withoutStrangers(n, found); len(found) > 0 {
 			out.networks = append(out.networks, match{layer: n.layer, addresses: found})
 		} else if found, _ := resolver.NewView(nil, p.scope.idleNames(p.report, n.layer)).Lookup(prefix + own); len(found) > 0 {
 			idle = append(idle, match{layer: n.layer, addresses: found})
@@ -177,6 +178,18 @@ func (p projectNames) answer(prefix, name, suffix string, networks []claimedNetw
 		}
 	}
 	return out
+}
+
+// withoutStrangers returns the addresses that do not belong to a container outside the project, such as a plain one that has the
+// name as an alias.
+func (p projectNames) withoutStrangers(n claimedNetwork, addresses []netip.Addr) []netip.Addr {
+	return slices.DeleteFunc(slices.Clone(addresses), func(address netip.Addr) bool {
+		holders := slices.Collect(n.directory.At(address))
+		isOwn := func(holder *cnm.Named) bool {
+			return holder.Service || holder.Starting || holder.Project == p.scope.project
+		}
+		return len(holders) > 0 && !slices.ContainsFunc(holders, isOwn)
+	})
 }
 
 // ownTable returns the table that is searched before the container's networks, or nil.

@@ -47,9 +47,22 @@ func RouteOf(namespace, in string, source, destination netip.Addr) (out Route, _
 		return err
 	})
 	if rtnl.IsNoRoute(err) {
-		err = nil
+		return Route{Discard: nameDiscard(err)}, nil
 	}
 	return out, err
+}
+
+// nameDiscard returns the type of route for which a lookup fails with err, as in ip-route(8), or "" if there is merely no route.
+func nameDiscard(err error) string {
+	switch {
+	case errors.Is(err, unix.EINVAL):
+		return "blackhole"
+	case errors.Is(err, unix.EACCES):
+		return "prohibit"
+	case errors.Is(err, unix.EHOSTUNREACH):
+		return "unreachable"
+	}
+	return ""
 }
 
 // ReplyTo looks up a UDP flow in a namespace's conntrack table. It returns the address to which replies are sent, or zero if

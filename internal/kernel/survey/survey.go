@@ -155,6 +155,8 @@ type Route struct {
 	Metric  uint32
 	// Source is the address that the kernel would give a packet without one. Only RouteOf sets it.
 	Source netip.Addr
+	// Discard is the type of the route or rule that discards the packet, such as "blackhole". Only RouteOf sets it.
+	Discard string
 }
 
 // Neighbor is an entry of a neighbour table.

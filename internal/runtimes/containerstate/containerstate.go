@@ -62,6 +62,9 @@ const (
 	Removed       Cause = "removed"
 	DockerStopped Cause = "docker-stopped"
 	HostOff       Cause = "host-off"
+	// HostNetwork and SharedNetwork are those of a running container that has no network namespace of its own.
+	HostNetwork   Cause = "host-network"
+	SharedNetwork Cause = "shared-network"
 )
 
 // Description is a container's state. The zero value means that the state is unknown.
@@ -106,6 +109,17 @@ func Describe(c Inspection, booted time.Time) Description {
 		out.Text += "; its restart policy is " + quote(policy)
 	}
 	return out
+}
+
+// DescribeNetworkMode returns the state of a running container, given its HostConfig.NetworkMode.
+func DescribeNetworkMode(mode string) Description {
+	if owner, shares := strings.CutPrefix(mode, "container:"); shares {
+		return Description{Text: running + " in the network namespace of container " + quote(owner), Cause: SharedNetwork}
+	}
+	if mode == "host" {
+		return Description{Text: running + " with the host's network (network_mode: host)", Cause: HostNetwork}
+	}
+	return Description{Text: running + " with Docker's network " + quote(mode)}
 }
 
 // DescribeOutput returns a clause with the last line of a container's log, to append to a Description's text. It
@@ -193,4 +207,6 @@ type Query struct {
 	Docker bool
 	// Network, if set, limits the query to the containers of the runtime's network with that name.
 	Network string
+	// ByName asks for a running Docker container whose name or Compose service is Key. The answer is that of [DescribeNetworkMode].
+	ByName bool
 }
