@@ -37,6 +37,9 @@ type Endpoint struct {
 	ComposeService string `json:"compose_service,omitempty"`
 	// ImageRights lists the rights that the container has from its image's labels, and loses when it is recreated.
 	ImageRights []ImageRight `json:"image_rights,omitempty"`
+	// SourceUnchecked is true if the container may send from any address on one of its overlay networks. None of its networks can
+	// have policies then.
+	SourceUnchecked bool `json:"source_unchecked,omitempty"`
 	// Policies are the names of the network's policies that select the container.
 	Policies []string `json:"policies,omitempty"`
 	// Interface is the name of the interface in the sandbox.

@@ -77,6 +77,8 @@ type RemoteEndpoint struct {
 	Rights string `json:"rights,omitempty"`
 	// ImageRights is the container's [EndingImageRights].
 	ImageRights []ImageRight `json:"imageRights,omitempty"`
+	// Unchecked is [RoutesOnOverlay] for the endpoint's container. The network gets no first policy while it is set.
+	Unchecked bool `json:"unchecked,omitempty"`
 	// Declared holds a service's creation time, labels and source file, which another host needs to take it over.
 	Declared Declaration `json:"declared,omitzero"`
 	// HostAccess is true if the endpoint connects a host's own processes to the network. It is deleted with the network.
@@ -129,7 +131,7 @@ func PoolOf(n *Network, address netip.Addr) Pool {
 func (p *RemoteEndpoint) Equal(o *RemoteEndpoint) bool {
 	return p.Node == o.Node && p.Name == o.Name && p.MAC == o.MAC && p.Host == o.Host && p.Container == o.Container && p.Ended == o.Ended &&
 		maps.Equal(p.Labels, o.Labels) && slices.Equal(p.Networks, o.Networks) && slices.Equal(p.Names, o.Names) && slices.Equal(p.Addresses, o.Addresses) &&
-		p.Rights == o.Rights && p.HostAccess == o.HostAccess && p.Listing.Equal(o.Listing) && p.sameService(o) && p.sameBackend(o) && p.samePorts(o)
+		p.Rights == o.Rights && p.Unchecked == o.Unchecked && p.HostAccess == o.HostAccess && p.Listing.Equal(o.Listing) && p.sameService(o) && p.sameBackend(o) && p.samePorts(o)
 }
 
 func (p *RemoteEndpoint) sameService(o *RemoteEndpoint) bool {

@@ -122,6 +122,7 @@ func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 		labels := cnm.LabelsOf(e, sb)
 		out.ComposeProject, out.ComposeService = composeServiceOf(labels)
 		out.ImageRights = imageRightsView(cnm.EndingImageRights(v, sb))
+		out.SourceUnchecked = cnm.RoutesOnOverlay(v, sb.ID)
 		if n := v.Network(e.NetworkID); n != nil && len(n.Policies) > 0 {
 			out.Policies = selecting(n, labels)
 		}

@@ -72,6 +72,18 @@ func (d *description) checkFixedAddresses() {
 	}
 }
 
+// listOtherAddresses returns the value for cnm.Runtime.OtherAddresses.
+func (d *description) listOtherAddresses() (addresses []netip.Addr) {
+	for id, a := range d.attachments {
+		if !slices.ContainsFunc(d.members, func(ep *cnm.Endpoint) bool { return ep.Name == id }) {
+			addresses = append(addresses, valid(a.IPAddress, a.GlobalIPv6Address)...)
+		}
+	}
+
+	slices.SortFunc(addresses, netip.Addr.Compare)
+	return slices.Compact(addresses)
+}
+
 // applyOptions applies the container's labels and link-local addresses to ep, the not yet saved record of one of its
 // endpoints.
 func (d *description) applyOptions(ep *cnm.Endpoint, reported attachment) {

@@ -139,6 +139,7 @@ func (h *Host) remote(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) *cnm.Remote
 	if sb != nil {
 		r.Container, r.HostAccess = sb.ContainerID, sb.Access.Kind == cnm.AccessHost
 		r.ImageRights = cnm.EndingImageRights(v, sb)
+		r.Unchecked = cnm.RoutesOnOverlay(v, sb.ID)
 	}
 	return r
 }

@@ -27,7 +27,7 @@ const (
 	optGatewayMode4 = prefix + "bridge.gateway_mode_ipv4"
 	optGatewayMode6 = prefix + "bridge.gateway_mode_ipv6"
 	optTrusted      = cnm.OptTrustedInterfaces
-	optSourceCheck  = prefix + "bridge.source_check"
+	optSourceCheck  = cnm.OptBridgeSourceCheck
 	optMTU          = prefix + "driver.mtu"
 	optIfacePrefix  = prefix + "container_iface_prefix"
 	optNMsgs        = prefix + "advertise_addr_nmsgs"

@@ -3,6 +3,7 @@ package bridge
 import (
 	"maps"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -12,9 +13,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/label"
 )
 
-// Endpoint options that only the bridge driver supports, because they are enforced on the host end of the veth pair.
+// Endpoint options that are enforced on the host end of the veth pair.
 const (
-	optEndpointSourceCheck = prefix + "endpoint.source_check"
+	optEndpointSourceCheck = cnm.OptSourceCheck
 	optAllowedAddresses    = prefix + "endpoint.allowed_addresses"
 )
 
@@ -63,13 +64,7 @@ func (d *Driver) sources(o *network, ep *cnm.Endpoint, e *endpoint, hostLink str
 		// through the host end of the veth pair. Make that end ignore router advertisements and ICMP redirects.
 		return nil, linkoption.HostSysctls(hostLink, false)
 	}
-	port := firewall.Port{Link: hostLink, MAC: ep.MAC, Addresses: e.allowed}
-	for _, address := range linkoption.Addresses(ep) {
-		port.Addresses = append(port.Addresses, address.Prefix.Addr())
-	}
-	if linkoption.UsesIPv6(ep) {
-		port.Addresses = append(port.Addresses, linkoption.LinkLocal(ep.MAC))
-	}
+	port := firewall.Port{Link: hostLink, MAC: ep.MAC, Addresses: slices.Concat(e.allowed, linkoption.Sources(ep))}
 	return port.Intents(), linkoption.PortSysctls(hostLink)
 }
 

@@ -284,3 +284,14 @@ func ValidName(name string) bool {
 			return r == '/' || r == ':' || r == '%' || unicode.IsSpace(r) || unicode.IsControl(r)
 		})
 }
+
+// Sources returns the addresses of an endpoint's interface, from which the source check lets it send.
+func Sources(ep *cnm.Endpoint) (out []netip.Addr) {
+	for _, address := range Addresses(ep) {
+		out = append(out, address.Prefix.Addr())
+	}
+	if UsesIPv6(ep) {
+		out = append(out, LinkLocal(ep.MAC))
+	}
+	return out
+}

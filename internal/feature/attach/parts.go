@@ -1,6 +1,7 @@
 package attach
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
@@ -34,7 +35,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 			out = append(out, parts...)
 		}
 	}
-	for _, id := range c.SandboxIDs() {
+	for _, id := range plannedSandboxes(v, c) {
 		if sb := v.Sandbox(id); sb != nil {
 			parts, err := f.Sandbox(v, sb)
 			if err != nil {
@@ -44,6 +45,25 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 		}
 	}
 	return out, nil
+}
+
+// plannedSandboxes returns the IDs of a change's sandboxes, and of those whose cnm.ForeignSources it alters by creating or
+// deleting a network.
+func plannedSandboxes(v *cnm.View, c *cnm.Change) []string {
+	ids := c.SandboxIDs()
+	for _, p := range c.Networks {
+		if c.Repair || (p.Was != nil && p.Is != nil) {
+			continue
+		}
+
+		isInside := func(address netip.Addr) bool { return cnm.PoolOf(cmp.Or(p.Is, p.Was), address).Prefix.IsValid() }
+		for _, sb := range v.Sandboxes() {
+			if slices.ContainsFunc(sb.Runtime.OtherAddresses, isInside) && !slices.Contains(ids, sb.ID) {
+				ids = append(ids, sb.ID)
+			}
+		}
+	}
+	return ids
 }
 
 // sharedTunnels returns the desired kernel state that overlay networks have in common: WireGuard links, ingress tunnels
@@ -106,7 +126,7 @@ func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error)
 	}
 
 	var out []netstate.Part
-	members := v.Members(sb.ID)
+	members, foreign := v.Members(sb.ID), cnm.ForeignSources(v, sb)
 	for _, ep := range members {
 		n := v.Network(ep.NetworkID)
 		if n == nil {
@@ -121,7 +141,7 @@ func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error)
 
 		lowerMTU(parts, ep, sb.Namespace.Path)
 		out = append(out, parts...)
-		if spoofingExceptions := sendersAcross(ep, parts, members); len(spoofingExceptions) > 0 {
+		if spoofingExceptions := sendersAcross(ep, parts, members, foreign); len(spoofingExceptions) > 0 {
 			out = append(out, netstate.Part{Owner: ep.Owner(), Intents: spoofingExceptions})
 		}
 	}
@@ -157,22 +177,25 @@ func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error)
 }
 
 // sendersAcross returns the anti-spoofing exceptions that let an endpoint send from the addresses of the sandbox's other
-// endpoints. They are needed because replies from any of the sandbox's addresses leave through the endpoint with the
-// default route.
-func sendersAcross(ep *cnm.Endpoint, parts []netstate.Part, members []*cnm.Endpoint) []netstate.Intent {
+// endpoints, and from its foreign addresses. They are needed because replies from any of the sandbox's addresses leave
+// through the endpoint with the default route.
+func sendersAcross(ep *cnm.Endpoint, parts []netstate.Part, members []*cnm.Endpoint, foreign []netip.Addr) []netstate.Intent {
+	var addresses []netip.Addr
+	for _, other := range members {
+		if other.ID != ep.ID {
+			addresses = append(addresses, cnm.Addresses(other)...)
+		}
+	}
+	addresses = append(addresses, foreign...)
+
 	var out []netstate.Intent
 	for _, part := range parts {
 		for _, intent := range part.Intents {
 			if intent.Kind != netstate.Bound {
 				continue
 			}
-			for _, other := range members {
-				if other.ID == ep.ID {
-					continue
-				}
-				for _, address := range cnm.Addresses(other) {
-					out = append(out, netstate.Intent{Kind: netstate.Sender, Link: intent.Link, MAC: ep.MAC, Source: address})
-				}
+			for _, address := range addresses {
+				out = append(out, netstate.Intent{Kind: netstate.Sender, Link: intent.Link, MAC: ep.MAC, Source: address})
 			}
 		}
 	}

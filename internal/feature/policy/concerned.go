@@ -15,7 +15,7 @@ func plannedSandboxes(v *cnm.View, c *cnm.Change) []string {
 	ids := c.SandboxIDs()
 	for _, p := range c.Networks {
 		if edited(p) {
-			ids = append(ids, reselected(v, c, p)...)
+			ids = slices.Concat(ids, reselected(v, c, p), routersIn(v, p))
 		} else if !c.Repair && (p.Was == nil || p.Is == nil) {
 			for _, networkID := range naming(v, p) {
 				ids = append(ids, sandboxesIn(v, networkID)...)

@@ -76,7 +76,7 @@ func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) ([]port, error) {
 	for _, ep := range members {
 		n := v.Network(ep.NetworkID)
 		one := onHost(ep, parts)
-		one.dropOthers(members)
+		one.dropOthers(sb, members)
 		if n == nil || one.link == "" {
 			continue
 		}
@@ -115,15 +115,12 @@ func onHost(ep *cnm.Endpoint, parts []netstate.Part) port {
 
 // dropOthers removes from p.sources the addresses that the container has in its other networks. The anti-spoofing rules
 // let the container send from those addresses, but in the port's own network they could belong to another container.
-func (p *port) dropOthers(members []*cnm.Endpoint) {
-	own := cnm.Addresses(p.endpoint)
+func (p *port) dropOthers(sb *cnm.Sandbox, members []*cnm.Endpoint) {
+	own, across := cnm.Addresses(p.endpoint), slices.Clone(sb.Runtime.OtherAddresses)
 	for _, other := range members {
-		if other.ID == p.endpoint.ID {
-			continue
-		}
-		across := cnm.Addresses(other)
-		p.sources = slices.DeleteFunc(p.sources, func(a netip.Addr) bool { return slices.Contains(across, a) && !slices.Contains(own, a) })
+		across = append(across, cnm.Addresses(other)...)
 	}
+	p.sources = slices.DeleteFunc(p.sources, func(a netip.Addr) bool { return slices.Contains(across, a) && !slices.Contains(own, a) })
 }
 
 // permits returns the firewall rules that allow the port's container as a source.

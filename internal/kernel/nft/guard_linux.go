@@ -160,7 +160,12 @@ func (o Options) senders() layout {
 func isolated() rule {
 	return static("drop frames between isolated ports, except hairpin NAT",
 		meta(expr.MetaKeyIIFNAME, register1), inSet(setIsolate), meta(expr.MetaKeyOIFNAME, register1), inSet(setIsolate),
-		meta(expr.MetaKeyPKTTYPE, register1), match{&expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: []byte{unix.PACKET_HOST}}}, drop())
+		notForHost(), drop())
+}
+
+// notForHost matches the frames that are not sent to the bridge's own MAC address, as those for the gateway are.
+func notForHost() match {
+	return all(meta(expr.MetaKeyPKTTYPE, register1), differs(unix.PACKET_HOST))
 }
 
 // relayedHops is the TTL that a host writes into a packet when it relays the packet to another host. Only packets with a
@@ -233,14 +238,14 @@ func checkedIPv4() chain {
 	network := &expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: families()[0].destination, Len: 1, DestRegister: register1}
 	return chain{name: chainIPv4, rules: []rule{
 		static("drop packets to the host's loopback", match{network}, equals(127), drop()),
-		static("drop DHCP server replies", transport(), equals(byte(netstate.UDP)), fromTransportPort(portDHCPServer), drop()),
+		static("drop DHCP server replies to other containers", transport(), equals(byte(netstate.UDP)), fromTransportPort(portDHCPServer), notForHost(), drop()),
 		static("drop ICMP redirects", transport(), equals(unix.IPPROTO_ICMP), transportByte(0), equals(icmpRedirect), drop()),
 	}}
 }
 
 func checkedIPv6() chain {
 	return chain{name: chainIPv6, rules: []rule{
-		static("drop DHCP server replies", transport(), equals(byte(netstate.UDP)), fromTransportPort(portDHCPv6Server), drop()),
+		static("drop DHCP server replies to other containers", transport(), equals(byte(netstate.UDP)), fromTransportPort(portDHCPv6Server), notForHost(), drop()),
 		static("drop router advertisements", icmp6(icmp6Router), drop()),
 		static("drop ICMP redirects", icmp6(icmp6Redirect), drop()),
 		static("drop neighbour advertisements for addresses of others", icmp6(icmp6Neighbour), sender(etherSource, ndTarget()), notInSet(setTarget), drop()),

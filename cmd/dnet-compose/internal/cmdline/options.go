@@ -320,6 +320,8 @@ func (o Options) ForRollback(services []string, pinCopies []plan.Action) Options
 			Scales:    o.Scales,
 			Terminal:  o.Terminal,
 			NoBuild:   true,
+
+			FollowsFailure: o.Kind != plan.Restore,
 		},
 		Verb:         "rollback",
 		Args:         services,

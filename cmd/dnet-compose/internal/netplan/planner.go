@@ -24,6 +24,8 @@ type Planner struct {
 	joins []plan.JoinNetwork
 	// updates changes the overlays that exist.
 	updates []plan.TrustInterfaces
+	// latePolicies adds the new policies, if they must wait for the services of ListRouters.
+	latePolicies []plan.Action
 }
 
 // New returns a planner for one command.

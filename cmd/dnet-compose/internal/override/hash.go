@@ -14,7 +14,7 @@ import (
 //
 // That command differs from "up" in what it resolves before hashing, so this override supplies the variables of
 // env_file and the container that network_mode names. It also keeps the containers' present LabelMounts, to tell
-// changed settings from changed files.
+// changed settings from changed files, and their present source check, whose choice depends on the result.
 func (o *Set) EncodeForHash(h *survey.Facts, services []string) ([]byte, error) {
 	selected := types.Project{Services: types.Services{}, Environment: o.project.Model.Environment}
 	for _, name := range h.ServicesWithContainers(o.project, o.project.ServicesOn(h.Name, services)) {
@@ -26,7 +26,10 @@ func (o *Set) EncodeForHash(h *survey.Facts, services []string) ([]byte, error) 
 		return nil, err
 	}
 
-	out := o.buildOverride(o.project.Name, h.Name)
+	present := *o
+	present.sourceChecks = o.presentChecks
+
+	out := present.buildOverride(o.project.Name, h.Name)
 	for _, name := range services {
 		enabled := out.Services[name]
 		enabled.Profiles = len(o.project.Services[name].Profiles) > 0 // resetting its profiles enables the service
@@ -81,6 +84,9 @@ func (o *Set) HasOldMounts(h *survey.Facts, service string, container survey.Con
 
 // CompareSettings compares a container's settings with the Compose file, by Compose's own checksum, or else by the record's.
 func (o *Set) CompareSettings(h *survey.Facts, service string, container survey.Container) survey.Verdict {
+	if container.Labels[project.LabelSourceCheck] != o.sourceChecks[project.Replica{Host: h.Name, Service: service}] {
+		return survey.Differs
+	}
 	if container.Hash() == h.Hashes[service] {
 		return survey.Unchanged
 	}

@@ -46,7 +46,12 @@ type planner struct {
 // ChooseOverrides returns each host's override. It is the first stage of every plan, and serves the commands that run Compose
 // without a plan.
 func ChooseOverrides(p *project.Project, s survey.Survey, r plan.Request) *override.Set {
-	return override.NewSet(p, s, fileplan.ChooseMountLabels(p, s, r))
+	overrides := override.NewSet(p, s, fileplan.ChooseMountLabels(p, s, r))
+	if !s.IsComplete { // the cluster's policies are unknown
+		return overrides
+	}
+
+	return overrides.WithSourceChecks(s, r.Policies, r.ForcesRecreation)
 }
 
 func newPlanner(p *project.Project, s survey.Survey, r plan.Request) *planner {
@@ -109,7 +114,8 @@ func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 	planner.Add(plan.BeginDeployment{})
 	planner.planReconnects()
 	planner.checkJobsCanRun()
-	planner.planRollout(planner.orderSteps(r.Services))
+	planner.planRollout(planner.orderRoutersFirst())
+	planner.networks.InsertLatePolicies(&planner.Plan)
 	planner.checkQuorum()
 	planner.checkImageRights()
 	planner.Add(afterRollout...)

@@ -41,6 +41,10 @@ const LabelWorkingDir = LabelProject + ".working_dir"
 // The name must not begin with "dnet.", because the daemon warns of each such label that it does not know.
 const LabelMounts = "dnet-compose.mounts"
 
+// LabelSourceCheck is the container label that says whether a service with NET_ADMIN has the source check: "true" or "false".
+// A container without it has the check.
+const LabelSourceCheck = "dnet-compose.source-check"
+
 // LabelComposeService is the label in which Compose names the service of a container.
 const LabelComposeService = "com.docker.compose.service"
 
