@@ -257,8 +257,8 @@ func TestThousandDials(t *testing.T) {
 	}
 }
 
-// BenchmarkDial compares DialContext with net.Dial on a thread that stays in the container, over the same link.
-func BenchmarkDial(b *testing.B) {
+// BenchmarkGoalDial compares DialContext with net.Dial on a thread that stays in the container, over the same link.
+func BenchmarkGoalDial(b *testing.B) {
 	e := open(b, newConfig(b))
 	shop := dualStack(b, e, "shop")
 	server, client := addContainer(b, e, "server", engine.WithNetwork(shop)), addContainer(b, e, "client", engine.WithNetwork(shop))
@@ -294,4 +294,7 @@ func BenchmarkDial(b *testing.B) {
 	b.ReportMetric(float64(ours.Microseconds())/float64(b.N*batch), "µs/DialContext")
 	b.ReportMetric(float64(plain.Microseconds())/float64(b.N*batch), "µs/net.Dial")
 	b.ReportMetric(float64(ours)/float64(plain), "ratio")
+	if 2*ours > 3*plain {
+		b.Errorf("DialContext took %v, and net.Dial %v; the goal is at most 1.5 times as long", ours, plain)
+	}
 }

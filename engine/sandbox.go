@@ -11,6 +11,7 @@ import (
 type Sandbox struct {
 	ID, ContainerID           string
 	Namespace                 Namespace
+	Tap                       *Tap // nil unless a VM takes the container's place; see WithTap
 	Hostname                  string
 	HostsPath, ResolvConfPath string        // the files to mount at /etc/hosts and /etc/resolv.conf
 	ExtraHosts                []HostEntry   // further lines of the hosts file
@@ -92,7 +93,7 @@ func exportSandbox(r *cnm.Sandbox) *Sandbox {
 
 	return &Sandbox{
 		ID: r.ID, ContainerID: r.ContainerID, Namespace: Namespace{Kind: NamespaceKind(r.Namespace.Kind), Path: r.Namespace.Path},
-		Hostname: r.Hostname, HostsPath: r.HostsPath, ResolvConfPath: r.ResolvConfPath,
+		Hostname: r.Hostname, HostsPath: r.HostsPath, ResolvConfPath: r.ResolvConfPath, Tap: exportTap(r.Tap),
 		ExtraHosts: convertAll(r.ExtraHosts, func(h cnm.HostEntry) HostEntry { return HostEntry(h) }),
 		DNS:        slices.Clone(r.DNS), DNSSearch: slices.Clone(r.DNSSearch), DNSOptions: slices.Clone(r.DNSOptions),
 		PortBindings: convertAll(r.PortBindings, exportBinding), Egress: exportAllowList(r.AllowList),
@@ -100,7 +101,7 @@ func exportSandbox(r *cnm.Sandbox) *Sandbox {
 }
 
 func importSandbox(sb *Sandbox, r *cnm.Sandbox) {
-	r.ID, r.ContainerID = sb.ID, sb.ContainerID
+	r.ID, r.ContainerID, r.Tap = sb.ID, sb.ContainerID, importTap(sb.Tap)
 	r.Namespace = cnm.Namespace{Kind: cnm.NamespaceKind(sb.Namespace.Kind), Path: sb.Namespace.Path}
 	r.Hostname, r.HostsPath, r.ResolvConfPath = sb.Hostname, sb.HostsPath, sb.ResolvConfPath
 	r.ExtraHosts = convertAll(sb.ExtraHosts, func(h HostEntry) cnm.HostEntry { return cnm.HostEntry(h) })

@@ -59,9 +59,10 @@ func (s *Sandbox) checkAllowList() error {
 }
 
 // StoredVersion returns the lowest schema version that can represent the sandbox in the local store. Release 0.11.0 refuses
-// to open a store with a higher one than [SchemaVersion], and so cannot run a confined container without its allow-list.
+// to open a store with a higher one than [SchemaVersion], and so cannot run a confined container without its allow-list,
+// or delete the tap of a running VM.
 func (s *Sandbox) StoredVersion() int {
-	if s.AllowList != nil {
+	if s.AllowList != nil || s.Tap != nil {
 		return EgressSchemaVersion
 	}
 	return SchemaVersion

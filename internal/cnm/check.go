@@ -94,6 +94,9 @@ func (s *Sandbox) Check() (err error) {
 			return fmt.Errorf("%s: %w", what, err)
 		}
 	}
+	if err := s.checkTap(); err != nil {
+		return err
+	}
 	for _, host := range s.ExtraHosts {
 		if err := checkHost(host.Name, host.IP, HostGateway); err != nil {
 			return err

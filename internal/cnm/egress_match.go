@@ -9,7 +9,7 @@ import (
 )
 
 // EgressSchemaVersion is the schema version of stored networks that have egress policies, and of sandboxes that have
-// allow-lists.
+// allow-lists or taps.
 const EgressSchemaVersion = 4
 
 // HasEgress reports whether the network has an egress policy. The network may be nil.

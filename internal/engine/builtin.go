@@ -21,6 +21,7 @@ import (
 	"github.com/docker/libnetwork/internal/feature/event"
 	"github.com/docker/libnetwork/internal/feature/floating"
 	"github.com/docker/libnetwork/internal/feature/gateway"
+	"github.com/docker/libnetwork/internal/feature/guest"
 	"github.com/docker/libnetwork/internal/feature/hold"
 	"github.com/docker/libnetwork/internal/feature/identity"
 	"github.com/docker/libnetwork/internal/feature/overlay"
@@ -86,6 +87,7 @@ func (e opening) setFeatures(ctx context.Context) error {
 		Silent: e.Config.Transient || e.portable(), Outside: e.Config.DNS, Sockets: e.Config.Sockets, Log: e.log,
 	})
 	e.Access = access.New(access.Options{Core: e.core, Host: e.host, Disk: e.Store, Node: e.id, Attach: e.attach, DNS: e.Naming})
+	e.guests = guest.New(e.core, e.attach, e.Naming)
 	e.setServiceFeatures(ctx)
 
 	e.core.Use(
@@ -106,6 +108,7 @@ func (e opening) setFeatures(ctx context.Context) error {
 		plugin.Connectivity{Feature: e.calls},
 		e.publish,
 		e.Naming,
+		e.guests,
 		e.service,
 		hold.New(e.core),
 		e.swarm,

@@ -41,21 +41,28 @@ func (e *Engine) AddContainer(ctx context.Context, id string, options ...Contain
 
 	c = &Container{engine: e}
 	if len(draft.Endpoints) == 0 {
-		if c.sandbox, err = c.engine.CreateSandbox(ctx, draft.Sandbox); err != nil {
-			return nil, err
-		}
-		return c, nil
+		c.sandbox, err = e.CreateSandbox(ctx, draft.Sandbox)
+	} else {
+		// One operation creates the sandbox together with its first endpoint. The other endpoints join afterwards.
+		c.sandbox, _, err = e.Attach(ctx, draft.Sandbox, draft.Endpoints[0])
+		draft.Endpoints = draft.Endpoints[1:]
 	}
-
-	// One operation creates the sandbox together with its first endpoint. The other endpoints join afterwards.
-	if c.sandbox, _, err = c.engine.Attach(ctx, draft.Sandbox, draft.Endpoints[0]); err != nil {
+	if err != nil {
 		return nil, err
 	}
 
 	var u undo.Stack
 	defer u.OnError(ctx, &err)
 	u.Push("delete the sandbox", c.Delete)
-	for _, ep := range draft.Endpoints[1:] {
+
+	// The commit does not report a failure to write these rules, and a guest must not start without them.
+	if c.sandbox.Tap != nil {
+		if err := e.guests.WriteRules(ctx, c.sandbox.ID); err != nil {
+			return nil, named(fmt.Sprintf("container %q", id), err)
+		}
+	}
+
+	for _, ep := range draft.Endpoints {
 		if err := c.join(ctx, ep); err != nil {
 			return nil, err
 		}

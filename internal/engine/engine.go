@@ -27,6 +27,7 @@ import (
 	"github.com/docker/libnetwork/internal/feature/dns"
 	"github.com/docker/libnetwork/internal/feature/event"
 	"github.com/docker/libnetwork/internal/feature/floating"
+	"github.com/docker/libnetwork/internal/feature/guest"
 	"github.com/docker/libnetwork/internal/feature/identity"
 	"github.com/docker/libnetwork/internal/feature/overlay"
 	"github.com/docker/libnetwork/internal/feature/plugin"
@@ -125,6 +126,7 @@ type Engine struct {
 	managed  managed.Cluster
 	nodeport *nodeport.Feature
 	floating *floating.Feature
+	guests   *guest.Feature
 	swarm    *swarm.Feature
 
 	// The components below implement one area of networking each, such as addresses or DNS. They are kept here because

@@ -274,7 +274,7 @@ func (e *Engine) UpdateSandbox(ctx context.Context, sb *Sandbox, draft Sandbox) 
 	err = e.core.EditSandbox(ctx, sb.ID, func(v *cnm.View, was *cnm.Sandbox) (*cnm.Change, error) {
 		is := draft
 		is.Schema, is.ID, is.ContainerID, is.Created = cnm.SchemaVersion, was.ID, was.ContainerID, was.Created
-		is.Namespace, is.Access = was.Namespace, was.Access
+		is.Namespace, is.Access, is.Tap = was.Namespace, was.Access, was.Tap
 		is.Closed, is.AllowList = was.Closed, was.AllowList
 		if err := is.Check(); err != nil {
 			return nil, err

@@ -168,6 +168,8 @@ func (a *applier) makeLink(link netstate.Link, attributes rtnl.Attributes) error
 			"without (ipv6.disable=1); create the network without encryption, with the option encrypted=false")})
 	case link.Parent != "":
 		return a.makeParented(link, attributes)
+	case link.Kind == netstate.Tap:
+		return a.makeTap(link, attributes)
 	case link.Kind == netstate.Adopted:
 		return a.adopt(link, attributes)
 	}

@@ -45,9 +45,11 @@ func (f *firewall) EndOutbound(ctx context.Context, namespace string, addresses 
 		return err
 	})
 
+	guestErr := container{f.h}.resetGuest(ctx, namespace, func(to netip.AddrPort) bool { return isDenied(netstate.TCP, to) })
+
 	_, forgetErr := tracker.Opened(ctx, addresses, func(c conntrack.Connection) bool { return isDenied(netstate.Protocol(c.Protocol), c.To) })
 	f.h.flowCache.invalidate()
-	return errors.Join(err, resetErr, forgetErr)
+	return errors.Join(err, resetErr, guestErr, forgetErr)
 }
 
 // listOutbound returns the TCP sockets that the calling thread's namespace has connected from the addresses to elsewhere, and
@@ -70,7 +72,7 @@ func listOutbound(ctx context.Context, addresses []netip.Addr, isOutbound map[co
 	}
 
 	for i, c := range leaving {
-		leaves := slices.Contains(addresses, c.From.Addr()) && !slices.Contains(addresses, c.To.Addr())
+		leaves := slices.Contains(addresses, c.From.Addr()) && !slices.Contains(addresses, c.To.Addr()) && !isOnTap(c.To.Addr())
 		if leaves && (isOutbound[c] || !isAccepted[all[i]]) {
 			sockets, translated = append(sockets, all[i]), append(translated, c)
 		}

@@ -108,10 +108,13 @@ func (a *applier) moveWireGuard(link netstate.Link, attributes rtnl.Attributes) 
 
 // kindOf returns the kind of one of our links. A TUN device counts as WireGuard.
 func kindOf(link rtnl.Link) netstate.Kind {
-	if link.Kind == programKind {
-		return netstate.WireGuard
+	switch {
+	case link.Kind != programKind:
+		return netstate.Kind(link.Kind)
+	case link.Ethernet: // the kernel reports TAP devices as "tun" too
+		return netstate.Tap
 	}
-	return netstate.Kind(link.Kind)
+	return netstate.WireGuard
 }
 
 // wireGuardOf returns the WireGuard client for a namespace. All callers share one client for the host's namespace, and

@@ -99,6 +99,8 @@ const (
 	// IFB is an intermediate functional block link. It queues the packets that another link receives, so that a [Limit]
 	// can shape incoming traffic.
 	IFB Kind = "ifb"
+	// Tap is a persistent TAP device, whose other end is a VM's monitor. Its frames may carry virtio-net headers.
+	Tap Kind = "tap"
 	// Adopted is a link that another program created on the host under the name in Link.Source. It is moved into the
 	// container and renamed, and is moved back when the endpoint that uses it is deleted.
 	Adopted Kind = "adopted"
@@ -152,6 +154,8 @@ type Link struct {
 	VLANID int `json:"vlanID,omitempty"`
 	// Tunnel holds the settings of a VXLAN link.
 	Tunnel Tunnel `json:"tunnel,omitzero"`
+	// User is the ID of the user who may attach to a Tap. It is zero in links observed in the kernel.
+	User uint32 `json:"user,omitempty"`
 	// Source is the name that an Adopted link has on the host.
 	Source string `json:"source,omitempty"`
 	// Carries describes the macvlan or ipvlan children that this link must support as their parent. If the link cannot

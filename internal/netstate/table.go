@@ -9,7 +9,7 @@ import (
 )
 
 // Table is a rule set or configuration of a namespace that is written and compared as a whole: [Balancers], [Redirect],
-// [Listeners], [Holds], [Mesh], [Gateway], [Ingress], [Floating], [Isolation] or [Encryption]. A table's String method returns a description
+// [Listeners], [Holds], [Mesh], [Gateway], [Guest], [Ingress], [Floating], [Isolation] or [Encryption]. A table's String method returns a description
 // that is unique within the namespace.
 //
 // Diff never removes a table. A table disappears together with its namespace or link, or is overwritten with an empty

@@ -112,6 +112,7 @@ func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 		return core.InSandbox(sb, want), err
 	})
 	if err == nil && !departed.IsZero() {
+		departed.HasGuest = sb.Tap != nil
 		err = f.Container.Forget(ctx, sb.NamespacePath(), departed) // resets connections and deletes conntrack entries
 	}
 
@@ -212,6 +213,12 @@ func (f *Feature) describe(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, ow
 			copies[g] = g.of(own, replica, before)
 		}
 		out.Groups = append(out.Groups, withoutOwn(copies[g], own))
+	}
+
+	if sb.Tap != nil {
+		for i, g := range out.Groups {
+			out.Groups[i] = withGuestAsBackend(g, own)
+		}
 	}
 
 	c.copies, c.replica, c.wasSticky = copies, replica, isSticky

@@ -147,6 +147,7 @@ func (f *Feature) endConnections(ctx context.Context, sb *cnm.Sandbox, departed 
 		return
 	}
 
+	departed.HasGuest = sb.Tap != nil
 	err := f.Container.Forget(ctx, sb.NamespacePath(), departed)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, cnm.NotFound) && !f.Core.Ended(ctx, sb.ID) {
 		f.Log.Warn("cannot end the connections to a container that has ended", "container", sb.ContainerID, "error", err)

@@ -228,7 +228,7 @@ func (f *Fake) create(s *fakeSpace, want netstate.Link) error {
 	}
 	made := &fakeLink{Link: netstate.Link{Name: want.Name, Kind: want.Kind, MAC: f.newMAC(), MTU: netstate.DefaultMTU, Down: true}}
 	switch want.Kind {
-	case netstate.Bridge, netstate.Dummy, netstate.IFB, netstate.WireGuard:
+	case netstate.Bridge, netstate.Dummy, netstate.IFB, netstate.Tap, netstate.WireGuard:
 	case netstate.VXLAN:
 		made.Tunnel = want.Tunnel
 	case netstate.Adopted:

@@ -31,22 +31,9 @@ func HasGateway(want netstate.Gateway) (bool, error) {
 
 func gatewayLayout(want netstate.Gateway) layout {
 	by := func(link expr.MetaKey) match { return all(meta(link, register1), equals(linkName(want.Link)...)) }
-	fromClient, v4 := by(expr.MetaKeyIIFNAME), families()[0]
-	queries := base("dns", nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT)
-	servers := map[netstate.Protocol]netip.AddrPort{netstate.UDP: want.DNSOverUDP, netstate.TCP: want.DNSOverTCP}
-	for _, protocol := range slices.Sorted(maps.Keys(servers)) {
-		server := servers[protocol]
-		if !server.IsValid() {
-			continue
-		}
-		queries.rules = append(queries.rules, static("DNAT the client's DNS queries to dnet's DNS server",
-			fromClient, v4.is(), v4.address(v4.destination, register1), equals(want.Address.AsSlice()...),
-			transport(), equals(byte(protocol)), destinationPort(register1), equals(port(portDNS)...),
-			match{
-				immediate(server.Addr().AsSlice()), &expr.Immediate{Register: register2, Data: port(server.Port())},
-				&expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: register1, RegProtoMin: register2},
-			}))
-	}
+	fromClient := by(expr.MetaKeyIIFNAME)
+	queries := base("dns", nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT,
+		translateQueries(fromClient, want.Address, want.DNSOverUDP, want.DNSOverTCP)...)
 	forward := base("forward", nftables.ChainHookForward, nftables.ChainPriorityFilter, nftables.ChainTypeFilter,
 		static("accept established connections", answers(), accept()))
 	for _, address := range want.Except {
@@ -62,6 +49,28 @@ func gatewayLayout(want netstate.Gateway) layout {
 		base("postrouting", nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource, nftables.ChainTypeNAT,
 			static("masquerade the client's traffic to the gateway's address in the network", fromClient, masquerade())),
 	}}
+}
+
+// translateQueries returns the rules that DNAT a client's DNS queries for an IPv4 address to the server's sockets. It returns
+// no rule for a zero socket address.
+func translateQueries(fromClient match, address netip.Addr, udp, tcp netip.AddrPort) (rules []rule) {
+	v4 := families()[0]
+	servers := map[netstate.Protocol]netip.AddrPort{netstate.UDP: udp, netstate.TCP: tcp}
+
+	for _, protocol := range slices.Sorted(maps.Keys(servers)) {
+		server := servers[protocol]
+		if !server.IsValid() {
+			continue
+		}
+		rules = append(rules, static("DNAT the client's DNS queries to dnet's DNS server",
+			fromClient, v4.is(), v4.address(v4.destination, register1), equals(address.AsSlice()...),
+			transport(), equals(byte(protocol)), destinationPort(register1), equals(port(portDNS)...),
+			match{
+				immediate(server.Addr().AsSlice()), &expr.Immediate{Register: register2, Data: port(server.Port())},
+				&expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: register1, RegProtoMin: register2},
+			}))
+	}
+	return rules
 }
 
 func toSubnet(subnet netip.Prefix) match {

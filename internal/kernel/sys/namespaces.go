@@ -123,6 +123,8 @@ type Departed struct {
 	// Released lists addresses for which all conntrack entries are deleted. Unreachable lists addresses for which only
 	// the entries of UDP flows and unanswered connections are deleted, so that established ones survive a short outage.
 	Released, Unreachable []netip.Addr
+	// HasGuest is true if the namespace routes for a VM, whose connections to Reset and Ended are reset too.
+	HasGuest bool
 }
 
 // IsZero reports whether there are no addresses.

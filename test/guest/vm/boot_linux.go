@@ -233,36 +233,68 @@ func (k *guestKernel) initrd(ctx context.Context, folder string) (string, error)
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build the guest's first process: %w: %s", err, out)
 	}
-	files, err := k.moduleFiles(ctx, "virtio_pci", "virtio_console", "9p", "9pnet_virtio", "overlay")
+
+	archive, modules, err := k.pack(ctx, first, "virtio_pci", "virtio_console", "9p", "9pnet_virtio", "overlay")
 	if err != nil {
 		return "", err
 	}
-	j := job.Job{ModuleTree: k.tree(), Modules: wanted(), Now: time.Now()}
-	archive := new(cpio)
+	text, err := json.Marshal(job.Job{ModuleTree: k.tree(), Modules: wanted(), Now: time.Now(), Insert: modules})
+	if err != nil {
+		return "", err
+	}
+	archive.file(strings.TrimPrefix(job.File, "/"), 0o644, text)
+
+	path := filepath.Join(folder, "initrd")
+	return path, os.WriteFile(path, archive.end(), 0o600)
+}
+
+// pack starts an initrd with a static first process and some modules. It returns the modules' paths in the guest, which
+// sort in the order of loading.
+func (k *guestKernel) pack(ctx context.Context, first string, modules ...string) (archive *cpio, paths []string, _ error) {
+	files, err := k.moduleFiles(ctx, modules...)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	archive = new(cpio)
 	for _, name := range []string{"proc", "sys", "dev", "modules", "lower", "upper", "both"} {
 		archive.folder(name)
 	}
 	for i, file := range files {
 		content, err := module(ctx, file)
 		if err != nil {
-			return "", err
+			return nil, nil, err
 		}
 		name := fmt.Sprintf("modules/%02d.ko", i)
 		archive.file(name, 0o644, content)
-		j.Insert = append(j.Insert, "/"+name)
+		paths = append(paths, "/"+name)
 	}
-	text, err := json.Marshal(j)
-	if err != nil {
-		return "", err
-	}
-	archive.file(strings.TrimPrefix(job.File, "/"), 0o644, text)
+
 	program, err := os.ReadFile(first)
-	if err != nil {
-		return "", err
-	}
 	archive.file("init", 0o755, program)
-	path := filepath.Join(folder, "initrd")
-	return path, os.WriteFile(path, archive.end(), 0o600)
+	return archive, paths, err
+}
+
+// Download fetches a kernel into the cache. A test calls it before it leaves the machine's network namespace.
+func Download(ctx context.Context, kernelPackage string) error {
+	_, err := getKernel(ctx, kernelPackage)
+	return err
+}
+
+// Image returns the files for a test that starts the emulator itself. The initrd is written beside the static program
+// "first", which becomes its first process. That program must load the files in /modules, in order, to get a virtio card.
+func Image(ctx context.Context, kernelPackage, first string) (kernel, initrd string, _ error) {
+	k, err := getKernel(ctx, kernelPackage)
+	if err != nil {
+		return "", "", err
+	}
+	archive, _, err := k.pack(ctx, first, "virtio_pci", "virtio_net")
+	if err != nil {
+		return "", "", err
+	}
+
+	initrd = first + ".initrd"
+	return filepath.Join(k.folder, "vmlinuz"), initrd, os.WriteFile(initrd, archive.end(), 0o600)
 }
 
 // module returns a module's content, unpacked.

@@ -103,11 +103,15 @@ func (f *Feature) describeForeignInterfaces(ctx context.Context, v *cnm.View, sb
 	}
 
 	ports, _, _ := f.ports(v, sb) // on error, the interface is reported as foreign
+	if sb.Tap != nil { // what the guest sends leaves through the ports
+		return f.describeExits(ctx, path, ports, netstate.GuestLink)
+	}
 	return f.describeExits(ctx, path, ports)
 }
 
 // describeExits returns a message for each interface that leads out of a namespace, other than through the given ports.
-func (f *Feature) describeExits(ctx context.Context, namespace string, ports []port) (out []string) {
+// It ignores the interfaces with the given names.
+func (f *Feature) describeExits(ctx context.Context, namespace string, ports []port, ignored ...string) (out []string) {
 	exits, err := f.Links.Exits(ctx, namespace) // maps each interface to its veth peer on the host
 	if err != nil {
 		return nil // the container has exited or not started
@@ -119,7 +123,7 @@ func (f *Feature) describeExits(ctx context.Context, namespace string, ports []p
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(exits)) {
-		if !filtered[exits[name]] {
+		if !filtered[exits[name]] && !slices.Contains(ignored, name) {
 			out = append(out, fmt.Sprintf("its interface %q belongs to another program's network and cannot be filtered; disconnect it from that network", name))
 		}
 	}
