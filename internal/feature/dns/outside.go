@@ -21,8 +21,8 @@ import (
 const bindAgain = time.Second
 
 // ServeOutside runs a DNS server on the host address Options.Outside until ctx is done. It resolves the container names
-// of all networks, for host processes and for containers whose engine has its own DNS server. Other queries are
-// forwarded to the host's DNS servers.
+// of all networks for host processes, and those of its own networks for a sandbox. Other queries are forwarded to the
+// host's DNS servers.
 func (f *Feature) ServeOutside(ctx context.Context) {
 	address := f.Outside
 	packets, streams := f.keptPackets, f.keptStreams
@@ -134,31 +134,44 @@ type hostView struct {
 type moment struct {
 	commits uint64
 	box     sandboxDNS
-	// clients maps the source address of a Docker container's DNS queries to that container's sandbox ID.
+	// clients maps the source address of a sandbox's DNS queries to the sandbox's ID.
 	clients map[netip.Addr]string
 }
 
 func (e *hostView) currentView() *resolver.View { return e.moment().box.currentView() }
 
-// viewFor returns the DNS names to serve to the Docker container with the given address. The container's own networks
-// are searched first, and services in those networks resolve to their VIPs. viewFor returns nil unless the client is a
-// Docker container that can use VIPs.
+// viewFor returns the DNS names to serve to a sandbox with the given address: those of its own networks. It returns nil if no
+// sandbox has the address.
 func (e *hostView) viewFor(client netip.Addr) *resolver.View {
 	m := e.moment()
-	id, is := m.clients[client]
+	id, is := m.clients[client.Unmap()]
 	if !is {
 		return nil
 	}
-	var own, others []*resolver.Names
-	members := e.f.Core.View().Members(id)
+
+	v := e.f.Core.View()
+	sb, b := v.Sandbox(id), e.f.known(id)
+	switch {
+	case sb == nil || b == nil || b.surroundings.Load() == nil: // the sandbox is being created or deleted
+		return resolver.NewView(nil)
+	case sb.Tap != nil:
+		return b.currentView()
+	case sb.Namespace.Kind != cnm.Handover:
+		// A VM that shares the sandbox's interface, as in Kata, bypasses the sandbox's rules for VIPs.
+		scope := *b.surroundings.Load()
+		scope.outside = sb.Runtime.Namespace == ""
+		return e.f.viewOf(&scope, e.f.docker.Load(), false)
+	}
+
+	// Docker's DNS server forwards only the names that it does not know itself.
+	var own []*resolver.Names
+	members := v.Members(id)
 	for _, n := range m.box.surroundings.Load().networks {
 		if slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.NetworkID == n.id }) {
-			own = append(own, e.f.current(n, false))
-		} else {
-			others = append(others, e.f.current(n, true))
+			own = append(own, e.f.current(n, sb.Runtime.Namespace == ""))
 		}
 	}
-	return resolver.NewView(nil, append(own, others...)...)
+	return resolver.NewView(nil, own...)
 }
 
 func (e *hostView) moment() *moment {
@@ -167,7 +180,7 @@ func (e *hostView) moment() *moment {
 		v := e.f.Core.View()
 		m = &moment{commits: commits, box: sandboxDNS{f: e.f}, clients: make(map[netip.Addr]string)}
 		for _, sb := range v.Sandboxes() {
-			if sb.Runtime.Namespace == "" {
+			if sb.Access.Kind == cnm.AccessHost { // its queries are those of the host's processes
 				continue
 			}
 			sources := sb.Runtime.Uplink.Addresses()
