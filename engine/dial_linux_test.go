@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -265,36 +266,34 @@ func BenchmarkGoalDial(b *testing.B) {
 	serveIn(b, server)
 	address := netip.AddrPortFrom(server.Addresses()[0], 80).String()
 
-	const batch = 100
-	measure := func(dial dialFunc) (spent time.Duration, _ error) {
-		for range batch {
+	measure := func(dial dialFunc, times *[]time.Duration) error {
+		for range 100 {
 			start := time.Now()
 			conn, err := dial(context.Background(), "tcp", address)
 			if err != nil {
-				return 0, err
+				return err
 			}
-			spent += time.Since(start)
+			*times = append(*times, time.Since(start))
 
 			_, _ = io.Copy(io.Discard, conn)
 			_ = conn.Close()
 		}
-		return spent, nil
+		return nil
 	}
 
-	var ours, plain time.Duration
+	var inContainer, onThread []time.Duration
 	for b.Loop() {
-		ours += fixture.Must[time.Duration](b)(measure(client.DialContext))
-		fixture.OK(b, kerneltest.Do(client.Namespace(), func() error {
-			spent, err := measure(new(net.Dialer).DialContext)
-			plain += spent
-			return err
-		}))
+		fixture.OK(b, measure(client.DialContext, &inContainer))
+		fixture.OK(b, kerneltest.Do(client.Namespace(), func() error { return measure(new(net.Dialer).DialContext, &onThread) }))
 	}
 
-	b.ReportMetric(float64(ours.Microseconds())/float64(b.N*batch), "µs/DialContext")
-	b.ReportMetric(float64(plain.Microseconds())/float64(b.N*batch), "µs/net.Dial")
+	slices.Sort(inContainer)
+	slices.Sort(onThread)
+	ours, plain := inContainer[len(inContainer)/2], onThread[len(onThread)/2]
+	b.ReportMetric(float64(ours.Microseconds()), "µs/DialContext")
+	b.ReportMetric(float64(plain.Microseconds()), "µs/net.Dial")
 	b.ReportMetric(float64(ours)/float64(plain), "ratio")
 	if 2*ours > 3*plain {
-		b.Errorf("DialContext took %v, and net.Dial %v; the goal is at most 1.5 times as long", ours, plain)
+		b.Errorf("DialContext takes %v, and net.Dial %v; the goal is at most 1.5 times as long", ours, plain)
 	}
 }

@@ -103,7 +103,7 @@ func (f *Feature) describeForeignInterfaces(ctx context.Context, v *cnm.View, sb
 	}
 
 	ports, _, _ := f.ports(v, sb) // on error, the interface is reported as foreign
-	if sb.Tap != nil { // what the guest sends leaves through the ports
+	if sb.Tap != nil {            // what the guest sends leaves through the ports
 		return f.describeExits(ctx, path, ports, netstate.GuestLink)
 	}
 	return f.describeExits(ctx, path, ports)
