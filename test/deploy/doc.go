@@ -28,7 +28,7 @@
 // takes each backend out of load balancing and drains its connections before stopping it, and that no running backend is left
 // out afterwards.
 //
-// Other tests disrupt an update, a move and a rollback at every second request, and in the long form at each.
+// Other tests disrupt an update, a move and a rollback at every fourth request, and in the long form at each.
 // TestLargeProject moves 30 databases and rolls back 30 services on 30 hosts in the long form.
 //
 // TestGeneratedImages generates other changes: a database, a web service and a second project share one tag, and all images

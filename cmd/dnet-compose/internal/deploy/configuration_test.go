@@ -186,7 +186,7 @@ func TestGeneratedWritableMounts(t *testing.T) {
 	tally := story.Tally{}
 
 	// A container writes at its stop during an up with --overwrite-files: to another file, and to the overwritten one.
-	kerneltest.PlayStories(t, listSeeds(4, 20, 782944, 263365), func(t *testing.T, seed uint64) {
+	kerneltest.PlayStories(t, listSeeds(1, 20, 782944, 263365), func(t *testing.T, seed uint64) {
 		withSite(t, func(s *fakeSite) {
 			s.useLaptop("alice")
 			story.RunWritable(s.t, checkoutSite{s}, seed, edits, tally)

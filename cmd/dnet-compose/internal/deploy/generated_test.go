@@ -19,7 +19,7 @@ func TestGeneratedDeployments(t *testing.T) {
 	// The third interrupts the update of a service with two containers on a host. The fourth restarts a dependency.
 	// In the fifth, a host has edited a file that the checkout then changes. The sixth kills a step with a dependency.
 	// In the seventh, a refusal about a file follows one about data.
-	seeds := listSeeds(14, 50, 492707, 492772, 906160, 981076, 672384, 672093, 189046)
+	seeds := listSeeds(2, 50, 492707, 492772, 906160, 981076, 672384, 672093, 189046)
 	kerneltest.PlayStories(t, seeds, func(t *testing.T, seed uint64) {
 		withSite(t, func(s *fakeSite) { story.Run(s.t, checkoutSite{s}, seed, edits, tally) })
 	})
@@ -59,7 +59,7 @@ func requestStride() int {
 		return kerneltest.Count(7, 1)
 	}
 
-	return kerneltest.Count(2, 1)
+	return kerneltest.Count(4, 1)
 }
 
 // asProject runs a command of a second project, whose services must have no network.

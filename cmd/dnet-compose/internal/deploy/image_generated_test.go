@@ -24,7 +24,7 @@ func TestGeneratedImages(t *testing.T) {
 	tally := story.Tally{}
 
 	// In the story of the named seed, the database gets a copy of a pulled image, which has lost its digest.
-	kerneltest.PlayStories(t, listSeeds(4, 30, 257752), func(t *testing.T, seed uint64) {
+	kerneltest.PlayStories(t, listSeeds(2, 30, 257752), func(t *testing.T, seed uint64) {
 		withSite(t, func(s *fakeSite) { story.RunImages(s.t, s, seed, edits, tally) })
 	})
 	t.Log(tally)

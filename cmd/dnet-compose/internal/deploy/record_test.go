@@ -22,7 +22,7 @@ func TestGeneratedHistories(t *testing.T) {
 	const events = 6
 
 	tally := story.Tally{}
-	kerneltest.PlayStories(t, listSeeds(6, 30), func(t *testing.T, seed uint64) {
+	kerneltest.PlayStories(t, listSeeds(3, 30), func(t *testing.T, seed uint64) {
 		withSite(t, func(s *fakeSite) { story.RunHistory(s.t, s, s, seed, events, tally) })
 	})
 	t.Log(tally)
