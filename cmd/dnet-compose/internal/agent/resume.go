@@ -70,6 +70,7 @@ func (c replica) isRunning() bool {
 // function that it passes to exclusively. It gives up when that returns false, which means that another command has taken over.
 func Resume(ctx context.Context, docker http.RoundTripper, writes Writes, guarded []Guarded, exclusively func(act func()) bool) {
 	began := time.Now()
+	waitingSince := began // the time limit does not run while a job does
 
 	resumeStopped := func() {
 		guarded = slices.DeleteFunc(guarded, func(g Guarded) bool {
@@ -78,9 +79,11 @@ func Resume(ctx context.Context, docker http.RoundTripper, writes Writes, guarde
 			}
 
 			isDone, err := g.resume(ctx, docker, writes)
-			isOverdue := time.Since(began) > g.StopTimeout+killTime && !errors.Is(err, errJobRuns)
+			if errors.Is(err, errJobRuns) {
+				waitingSince = time.Now()
+			}
 
-			return (isDone && err == nil) || isOverdue
+			return (isDone && err == nil) || time.Since(waitingSince) > g.StopTimeout+killTime
 		})
 	}
 

@@ -34,18 +34,12 @@ func (e *Executor) stopForJob(ctx context.Context, h *fleet.Host, action plan.St
 		return err
 	}
 
-	jobs := lists.Filter(e.Project.All(), e.Project.IsJob)
 	var services []string
-
 	for _, replaced := range planner.FindChanging(e.Project, e.overrides, &h.Facts, e.Options.Request, step, nil) {
-		until := agent.JobGuard{Jobs: jobs}
-		for _, job := range jobs {
-			paths, err := h.ListDataSharedWith(e.Project, replaced, job)
-			lists.AddOnce(&until.Paths, paths...)
-			until.CannotCheck = until.CannotCheck || err != nil
-		}
+		unit := e.Project.WithSidecars([]string{replaced})
+		until := e.describeJobGuard(h, unit)
 
-		for _, service := range e.Project.WithSidecars([]string{replaced}) {
+		for _, service := range unit {
 			for _, c := range survey.SelectRunning(h.ContainersOf(e.Project, service)) {
 				lists.AddOnce(&services, service)
 				h.Gate.GuardUntil(service, until)
@@ -62,11 +56,29 @@ func (e *Executor) stopForJob(ctx context.Context, h *fleet.Host, action plan.St
 	return errors.Join(e.Compose.Run(ctx, h, "stop", e.Options.TimeoutFlag(), services), h.RefreshProject(ctx))
 }
 
+// describeJobGuard returns the condition on which some services may start again on a host.
+func (e *Executor) describeJobGuard(h *fleet.Host, services []string) agent.JobGuard {
+	until := agent.JobGuard{Jobs: lists.Filter(e.Project.All(), e.Project.IsJob)}
+
+	for _, service := range services {
+		for _, job := range until.Jobs {
+			paths, err := h.ListDataSharedWith(e.Project, service, job)
+			lists.AddOnce(&until.Paths, paths...)
+			until.CannotCheck = until.CannotCheck || err != nil
+		}
+	}
+
+	return until
+}
+
 // resumeAfterJob follows a failure. It starts the containers again that were stopped for a job and have no successor, by the same
 // rule as the hosts' guards. The result is text to add to the command's error.
 func (e *Executor) resumeAfterJob(ctx context.Context) (outcome error) {
-	var resumed []string
+	if ctx.Err() != nil { // the guards take over
+		return nil
+	}
 
+	var resumed []string
 	for _, old := range e.stoppedForJob {
 		h, service := old.host, old.container.Service(e.Project.Name)
 
