@@ -50,7 +50,7 @@ type guardProcess struct {
 	cmd     *exec.Cmd
 	input   io.Closer
 	updates *gob.Encoder
-	// isArmed is true while it has a container.
+	// isArmed is true while the guard knows of a container.
 	isArmed bool
 }
 
@@ -155,7 +155,7 @@ func ServeGuard(ctx context.Context, input io.Reader) {
 	Resume(ctx, docker, local, guarded, func(act func()) bool { return actUnlessLocked(ctx, project, act) })
 }
 
-// actUnlessLocked calls act and returns true, unless another command has a project's lock. One that begins meanwhile waits for
+// actUnlessLocked calls act and returns true, unless another command holds the project's lock. A command that begins meanwhile waits for
 // act to end, instead of being refused.
 func actUnlessLocked(ctx context.Context, project string, act func()) bool {
 	turn, err := awaitTurn(ctx, project)

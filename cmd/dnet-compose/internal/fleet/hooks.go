@@ -32,7 +32,7 @@ type stopHooks struct {
 	mu sync.Mutex
 	// started is the set of the IDs of the containers that were started in the current step.
 	started map[string]bool
-	// withdrawn has a function for each container whose hook has begun and that has not been stopped yet. It waits until
+	// withdrawn holds a function for each container between the start of its hook and its stop. The function waits until
 	// the container is withdrawn.
 	withdrawn map[string]func() *heldWithdrawal
 }

@@ -44,7 +44,7 @@ type Manifest struct {
 	Available bool
 }
 
-// Config has the settings that an image gives its containers. Its JSON omits empty values, as only some releases of
+// Config holds the settings that an image gives its containers. Its JSON omits empty values, as only some releases of
 // Docker list them. Stored fingerprints depend on that JSON, so it must not change.
 type Config struct {
 	Env, Cmd, Entrypoint, Shell  []string `json:",omitempty"`

@@ -160,7 +160,7 @@ func (p *planner) forecastFromDependencies(service project.Replica, step plan.St
 	shared := project.SharedServicesOf(p.project.Services[service.Service])
 
 	for _, action := range append(slices.Clone(p.Actions), step) {
-		earlier, _ := action.(plan.Start) // other actions have no changes
+		earlier, _ := action.(plan.Start) // other actions have no forecasts
 
 		for _, cause := range earlier.Forecasts {
 			if cause.Outcome != plan.Recreated && !cause.Moves {

@@ -1,5 +1,5 @@
 // Package recorder keeps the project's record during a deployment. It notes the next versions before a container changes and the
-// outcome afterwards, and has the hosts keep the images and files of the rollback targets.
+// outcome afterwards, and makes the hosts keep the images and files of the rollback targets.
 package recorder
 
 import (
@@ -29,16 +29,16 @@ type Deployment struct {
 	Request plan.Request
 	Survey  survey.Survey
 	Plan    *plan.Plan
-	// Model has the rendered definitions of the services, if the command deploys definitions.
+	// Model holds the rendered definitions of the services, if the command deploys definitions.
 	Model versions.Model
 	// Selection is nil for a command without the project's files.
 	Selection *versions.Selection
 	// ReadCommit returns the Git commit of the project's files, or "".
 	ReadCommit func(context.Context) string
-	// EnvReplaced lists the services whose env_file has the target's files in the place of the default .env.
+	// EnvReplaced lists the services whose env_file names the target's files in the place of the default .env.
 	EnvReplaced []string
 	IsDryRun    bool
-	// Restored has the version that each service gets in a rollback.
+	// Restored maps each service to the version that it gets in a rollback.
 	Restored map[string]*versions.Version
 }
 
@@ -107,7 +107,7 @@ func (r *Recorder) MayChangeRecord() bool {
 	return len(fileplan.ListServicesWithNewFiles(r.Project, r.Survey, r.Plan)) > 0
 }
 
-// Prepare finds the services whose running version becomes the rollback target if the command changes them. It has the hosts
+// Prepare finds the services whose running version becomes the rollback target if the command changes them. It makes the hosts
 // keep these images before a build or a pull can take their tags.
 func (r *Recorder) Prepare(ctx context.Context) {
 	_ = fanout.Run( // neither fails
@@ -275,7 +275,7 @@ func (r *Recorder) describeNextVersions() map[string]*versions.Version {
 	return next
 }
 
-// End records what the command has changed, and has the hosts keep what a rollback needs. It fills in the containers of
+// End records what the command has changed, and makes the hosts keep what a rollback needs. It fills in the containers of
 // the outcome. wasEdited is true if the project's files have changed since the plan, so that Compose may have read either version.
 func (r *Recorder) End(ctx context.Context, outcome versions.Outcome, wasEdited bool) {
 	outcome.Containers = r.fingerprintAnswering(ctx, outcome.Succeeded)

@@ -98,7 +98,7 @@ func (e *Executor) runIdle(ctx context.Context) (hasRun bool, _ error) {
 	return true, e.awaitAfterIdle(ctx, idle)
 }
 
-// installUnchanged has the hosts note the present state of mounts that get no new files.
+// installUnchanged makes the hosts record the present state of mounts that get no new files.
 func (e *Executor) installUnchanged(ctx context.Context, installs []plan.InstallFiles) error {
 	hosts := e.Fleet.FindHosts(lists.SortUnique(lists.Map(installs, func(a plan.InstallFiles) string { return a.Host })))
 

@@ -27,8 +27,8 @@ type Version struct {
 	Commit   string    `json:"commit,omitempty"`
 
 	Private
-	// Image is the image on the service's first host. Images has that of each architecture, unless release 0.8.0 has
-	// recorded the version.
+	// Image is the image on the service's first host. Images holds the image of each architecture. It is empty in a
+	// version that 0.8.0 recorded.
 	Image  images.Fingerprint        `json:"image"`
 	Images map[string]images.Version `json:"images,omitempty"`
 	Traits
@@ -43,10 +43,10 @@ type Version struct {
 	IsRestored bool `json:"is_restored,omitempty"`
 }
 
-// Private has the parts of a version that may hold a password. Only the service's own hosts store them.
+// Private holds the parts of a version that may contain a password. Only the service's own hosts store them.
 type Private struct {
 	Definition Definition `json:"definition,omitempty"`
-	// Configs has the top-level definitions of the service's configs, by name.
+	// Configs holds the top-level definitions of the service's configs, by name.
 	Configs map[string]json.RawMessage `json:"configs,omitempty"`
 }
 
@@ -81,7 +81,7 @@ type Mount struct {
 	Sum string `json:"sum"`
 }
 
-// NewVersion returns the version of a service in a rendered project. replicaImages has the image of each of its hosts,
+// NewVersion returns the version of a service in a rendered project. replicaImages lists the image of each of its hosts,
 // and must not be empty.
 func (r *Record) NewVersion(model Model, service string, replicaImages []*images.Image, traits Traits) *Version {
 	version := &Version{
