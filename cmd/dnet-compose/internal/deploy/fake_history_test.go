@@ -89,6 +89,7 @@ func (s *fakeSite) Reinstall(host string) {
 	s.must(os.RemoveAll(s.stateOf(h)))
 
 	*h = fakeHost{name: h.name, architecture: h.architecture, root: h.root, volumes: map[string]*fakeVolume{}, reinstalls: h.reinstalls + 1}
+	h.edited = map[string]time.Time{}
 }
 
 // SetVolume implements story.Operator.
