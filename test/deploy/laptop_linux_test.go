@@ -134,7 +134,7 @@ func TestFromLaptop(t *testing.T) {
 
 	const withUploads = "VERSION=2 dnet compose --profile uploads "
 	output = alice.fails("mkdir uploads; echo photo >uploads/a; " + withUploads + "up --yes")
-	alice.run(findAdvice(t, output, "this machine's files, run: "))
+	alice.run("VERSION=2 " + findAdvice(t, output, "until a container writes there, run: "))
 	alice.run(withUploads+"up --yes; "+withUploads+"exec -T uploads cat /uploads/a", "photo")
 
 	// The link goes down while the first new replica starts. The command must notice that by itself.

@@ -216,6 +216,9 @@ func configureVerb(cmd *cobra.Command) {
 	if slices.Contains([]string{"up", "create", "scale", "start", "restart", "run"}, name) {
 		flags.Bool("overwrite-files", false, "replace or delete mounted files that another checkout has deployed, or that a host has changed too")
 	}
+	if slices.Contains([]string{"up", "create", "scale", "run"}, name) {
+		flags.StringArray("copy-mount", nil, "copy the writable mount with this source `path`, although Git tracks no file in it; repeatable")
+	}
 	if slices.Contains([]string{"up", "create", "scale", "rollback", "down"}, name) {
 		flags.BoolP("yes", "y", false, "answer yes to dnet's questions; this never deletes a volume")
 		flags.SetNormalizeFunc(normalizeFlagAliases(map[string]string{"y": "yes"}))

@@ -50,8 +50,8 @@ type writableStory struct {
 	// runs lists the hosts of the service.
 	runs        []string
 	startsFirst bool
-	// tracked has the checkout's tracked files, and undecided those that Git neither tracks nor ignores.
-	tracked, undecided files
+	// tracked lists the checkout's files that Git does not ignore.
+	tracked files
 	// written has the writes of containers, by host and path. stopWrites counts those at a stop that may still fail a command.
 	written    map[string]map[string]containerWrite
 	stopWrites int
@@ -60,7 +60,7 @@ type writableStory struct {
 // RunWritable generates and runs a story about writable mounts, whose files both the checkout and the containers change.
 // It fails the test at the first broken rule.
 func RunWritable(t testing.TB, site WritableSite, seed uint64, edits int, tally Tally) {
-	s := &writableStory{t: t, site: site, random: rand.New(rand.NewPCG(seed, 5)), tally: tally, tracked: files{}, undecided: files{}}
+	s := &writableStory{t: t, site: site, random: rand.New(rand.NewPCG(seed, 5)), tally: tally, tracked: files{}}
 	s.runs = Hosts()[1 : 2+s.random.IntN(2)]
 	s.written = map[string]map[string]containerWrite{"host2": {}, "host3": {}}
 
@@ -116,7 +116,7 @@ func (s *writableStory) writeUndecided(content string) {
 	s.serial++
 
 	path := fmt.Sprint(Conf, "/new", s.serial)
-	s.undecided[path] = content
+	s.tracked[path] = content
 	s.site.Write(Hosts()[0], path, content)
 }
 
@@ -229,21 +229,6 @@ func (s *writableStory) deploy() {
 
 // followRefusal resolves what has stopped an undisturbed up, and returns further flags. The story must have given it a reason.
 func (s *writableStory) followRefusal(output string) (flags []string) {
-	if len(s.undecided) > 0 {
-		for _, path := range sorted(s.undecided) {
-			if !hasLineWith(output, "neither tracks nor ignores", path) {
-				s.fatalf("the refusal does not name %s", path)
-			}
-			s.tracked[path] = s.undecided[path]
-			s.site.Track(path)
-		}
-
-		s.undecided = files{}
-		s.tally["undecided files"]++
-
-		return nil
-	}
-
 	for _, host := range s.runs {
 		for _, path := range sorted(s.written[host]) {
 			isConflict := s.tracked[path] != "" && s.tracked[path] != s.written[host][path].base

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// checkWritten checks that nothing that a container has written is lost, and that no host has a file that Git does not track.
+// checkWritten checks that nothing that a container has written is lost, and that no host has a file that Git ignores.
 func (s *writableStory) checkWritten() {
 	for _, host := range s.runs {
 		found := s.site.Observe(host).Files
@@ -20,8 +20,8 @@ func (s *writableStory) checkWritten() {
 		}
 
 		for path, content := range found {
-			if strings.HasPrefix(content, fromDevelopment) || s.undecided[path] != "" {
-				s.fatalf("%s has %s, which Git does not track", host, path)
+			if strings.HasPrefix(content, fromDevelopment) {
+				s.fatalf("%s has %s, which Git ignores", host, path)
 			}
 		}
 	}
@@ -30,10 +30,6 @@ func (s *writableStory) checkWritten() {
 // checkDeployed checks that each host has the tracked files, and that its container has started with them. A file may differ only if
 // a container has changed it, and the checkout has not.
 func (s *writableStory) checkDeployed() {
-	if len(s.undecided) > 0 {
-		s.fatalf("up succeeds without %v", sorted(s.undecided))
-	}
-
 	for _, host := range s.runs {
 		found := s.site.Observe(host).Files
 		atStart := s.site.ReadAtStart(host)

@@ -55,6 +55,7 @@ type Options struct {
 func ownFlags() []string {
 	return []string{
 		"close-ports",
+		"copy-mount",
 		"leave-data",
 		"local-images",
 		"move-data",
@@ -140,6 +141,7 @@ func parseRequest(call command.ComposeCall) plan.Request {
 		HasDropIn:     dropin.IsActive(),
 
 		OverwriteFiles: flags.IsSet("overwrite-files"),
+		CopyMounts:     flags["copy-mount"], // as typed; the job turns them into paths of the hosts
 		ClosePorts:     flags.IsSet("close-ports"),
 		TakeOver:       flags.Value("take-over"),
 	}

@@ -213,22 +213,6 @@ func TestPrivateFileOfAnotherUser(t *testing.T) {
 	})
 }
 
-func TestDevelopmentDataStaysOnLaptop(t *testing.T) {
-	withShop(t, func(s *fakeSite) {
-		s.writeInCheckout("data/rows", "development", 0o644)
-		s.fails("up --yes", "host3 lacks /srv/app/data", "mkdir -p /srv/app/data", "tar -C /home/alice/app -cf - ./data |")
-	})
-}
-
-func TestConfigurationWithoutReadOnly(t *testing.T) {
-	withShop(t, func(s *fakeSite) {
-		s.place(`services: {web: {image: app, volumes: ["./token:/token"]}}`, "host1 web")
-		if output := s.fails("up", "add :ro to its mount", "tar -C"); strings.Contains(output, "empty directory") {
-			s.t.Errorf("the advice puts a directory in the place of a file:\n%s", output)
-		}
-	})
-}
-
 func TestPathFromLaptopsHome(t *testing.T) {
 	loaded := &source{Project: &composefile.Project{Project: &types.Project{WorkingDir: "/home/alice/code/app"}}}
 	loaded.Sources = []string{filepath.Join(t.TempDir(), "compose.yaml")}

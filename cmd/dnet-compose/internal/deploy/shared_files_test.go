@@ -165,7 +165,7 @@ func TestIgnoredFilesAreNamed(t *testing.T) {
 
 		s.Ignore("token")
 		s.writeInCheckout("token", "second token", 0o644)
-		s.succeeds("up", "host2 keeps its own version of /srv/app/token")
+		s.succeeds("up", "./token is data on the hosts, so newer files of this checkout are left out")
 		s.hasFiles("host2", "map[conf/page:page token:first token]")
 	})
 }
@@ -202,7 +202,7 @@ func TestWholeDirectoryLeavesOutIgnoredFiles(t *testing.T) {
 			s.succeeds("up")
 		}
 
-		s.Track("conf")
+		s.Track("conf", "token")
 		s.Ignore("vendor", "dump.sql")
 		s.fails("up --yes", "dump.sql vendor", "./vendor:/app/vendor:ro", "--overwrite-files")
 
@@ -221,7 +221,7 @@ func TestIgnoredMountPointIsCreated(t *testing.T) {
 	withShop(t, func(s *fakeSite) {
 		s.place(strings.Replace(mountsWhole, `:ro"`, `:ro", "/app/node_modules"`, 1), "host1 web")
 		s.writeInCheckout("node_modules/library", "library", 0o644)
-		s.Track("conf")
+		s.Track("conf", "token")
 		s.Ignore("node_modules")
 
 		s.succeeds("up")
@@ -285,4 +285,28 @@ func TestDownTouchesNoBindMount(t *testing.T) {
 			s.t.Error("the replaced version is gone")
 		}
 	})
+}
+
+func TestNewFileNeedsNoGitAdd(t *testing.T) {
+	withConfiguration(t, "host1;host2 web", func(s *fakeSite) {
+		s.writeInCheckout("conf/new", "new", 0o644)
+		s.succeeds("up")
+		s.hasFiles("host2", "map[conf/new:new conf/page:page token:first token]")
+
+		if output := s.succeeds("ps"); strings.Contains(output, "note:") {
+			s.t.Errorf("ps sees a difference:\n%s", output)
+		}
+	})
+}
+
+func TestWholeDirectoryRefusesStrayFiles(t *testing.T) {
+	for _, file := range []string{mountsWhole, strings.Replace(mountsWhole, ":ro", "", 1)} {
+		withShop(t, func(s *fakeSite) {
+			s.place(file, "host1 web")
+			s.Track("conf", "token")
+			s.writeInCheckout(".env.bak", "password", 0o644)
+
+			s.fails("up --yes", "neither tracks nor ignores: /home/alice/app/.env.bak")
+		})
+	}
 }

@@ -2,7 +2,6 @@ package fileplan
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
@@ -47,18 +46,14 @@ func (p *Planner) allowReadCommand(h *survey.Facts, path string) string {
 	return lists.CommandLine("chmod", "-R", "a+rX", p.project.LocalPath(path))
 }
 
-// refuseUncopiedData refuses the command because a host lacks writable paths that the checkout has. They usually hold
-// configuration, or the data of the user's development, so the message offers to copy them last.
+// refuseUncopiedData refuses the command because a host lacks paths that the checkout contains, and that dnet never copies.
 func (p *Planner) refuseUncopiedData(h *survey.Facts, paths []string) {
-	text := fmt.Sprintf("%s lacks %s; of a writable mount in the project's directory, only the files that Git tracks are copied", h.Name, summarizePaths(paths))
-	if slices.ContainsFunc(paths, func(path string) bool { return mounted.Below(path, p.project.Directory()) }) {
-		text += "\nif that is configuration, add it to Git, or add :ro to its mount"
-	}
+	text := fmt.Sprintf("%s lacks %s; dnet copies no path outside the project's directory or inside a service's data, "+
+		"and a writable mount of the whole project only with Git", h.Name, summarizePaths(paths))
 
 	// A program that expects a file cannot start with a directory in its place.
 	if directories := lists.Filter(paths, func(path string) bool { return p.LocalPaths[path] != survey.File }); len(directories) > 0 {
-		create := withSudo(loginOn(h), lists.CommandLine(append([]string{"mkdir", "-p"}, directories...)...))
-		text += "\nto start with an empty directory, run: " + survey.CommandOn(h, p.createDirectoryCommand(h)+" && "+create)
+		text += "\nto start with an empty directory, run: " + p.createEmptyCommand(h, directories...)
 	}
 
 	p.Refuse("%s\nto start with this machine's files, run: %s", text, p.copyCommand(h, paths))

@@ -29,11 +29,13 @@ func (p *Planner) copiesPath(h *survey.Facts, path string) bool {
 // CheckPaths refuses to let Docker mount an empty directory in the place of files that the plan does not copy.
 // moving has the paths that come along with their services.
 func (p *Planner) CheckPaths(h *survey.Facts, services, moving []string) plan.Plan {
+	awaited := slices.Concat(moving, p.ListUnanswered())
+
 	var toCopy []string
 	for _, name := range services {
 		paths := p.project.MountedPaths(p.project.Services[name])
 		for _, path := range lists.SortedKeys(paths) {
-			if project.BelowAny(path, moving) || !p.willLackPath(h, path, paths[path]) {
+			if project.BelowAny(path, awaited) || !p.willLackPath(h, path, paths[path]) {
 				continue
 			}
 
@@ -46,7 +48,7 @@ func (p *Planner) CheckPaths(h *survey.Facts, services, moving []string) plan.Pl
 			} else if slices.Contains(p.project.Checkout.PersonalPaths, path) {
 				p.Refuse("%s is missing on %s; this machine has expanded ~ or .. in the Compose file, and the result means nothing there: "+
 					"write the path that it has on the hosts, or move it into the project", mergeQuoted(path), plan.Merge(lists.Join, h.Name))
-			} else if isMissingLocally || belongsToSystem { // a copy from this host is no remedy
+			} else if isMissingLocally || belongsToSystem || p.Untracked[path].State != "" { // a copy from this machine is no remedy
 				p.Refuse("%s lacks %s, which service %q mounts; create it there", h.Name, mergeQuoted(path), name)
 			} else {
 				lists.AddOnce(&toCopy, path)
@@ -70,7 +72,10 @@ func (p *Planner) willLackPath(h *survey.Facts, path string, use project.HostPat
 	// If the local host lacks the path too, the empty directory that Docker creates is what the user expects.
 	isMeantToStartEmpty := p.LocalPaths[path] == survey.Missing && use.Created && !slices.Contains(p.project.Checkout.PersonalPaths, path)
 
-	return !isMeantToStartEmpty && !p.copiesPath(h, path) && !slices.Contains(p.listCreated(h, p.Services), path)
+	// checkMissingMount refuses a mount that dnet keeps current, and that is empty in the checkout.
+	isCleaned := p.Untracked[path].State == versions.Copied && p.Untracked[path].HasCopies && !p.Untracked[path].HasContent
+
+	return !isMeantToStartEmpty && !isCleaned && !p.copiesPath(h, path) && !slices.Contains(p.listCreated(h, p.Services), path)
 }
 
 // refuseUncopied refuses the command because a host lacks some local paths. The message has the commands that copy

@@ -75,7 +75,8 @@ func TestFilesThatOnlyGitCanJudge(t *testing.T) {
 		{name: "a deletion without Git", model: writable, files: contents{}},
 		{name: "a new file without Git", model: writable, files: added, refusal: "the project's: /home/alice/app/site/dump; this directory is in no"},
 		{name: "a new file in a host's own checkout", model: writable, files: added, isInPlace: true},
-		{name: "neither tracked nor ignored", model: writable, files: edited, listing: undecided, refusal: "neither tracks nor ignores"},
+		{name: "neither tracked nor ignored", model: writable, files: edited, listing: undecided},
+		{name: "a stray file in the whole project", model: whole, files: edited, listing: undecided, refusal: "neither tracks nor ignores"},
 		{name: "Git fails for a read-only mount", model: readOnly, files: added, listing: failed},
 		{name: "Git fails for the whole project", model: whole, files: added, listing: failed, refusal: "Git cannot tell which files it ignores"},
 	} {

@@ -86,7 +86,7 @@ func TestDeletionOfAnIgnoredFileIsNoEdit(t *testing.T) {
 
 func (p *pair) readListing(name string, withOthers bool) Listing {
 	root := filepath.Join(p.project, name)
-	return ReadListings(p.t.Context(), ListingQuery{Directory: p.project, Roots: []string{root}, WithOthers: withOthers})[root]
+	return ReadListings(p.t.Context(), ListingQuery{Directory: p.project, Roots: []string{root}, WithOthers: withOthers, WithIgnored: true})[root]
 }
 
 func TestListingInAHookFollowsTheUsersIgnoreRules(t *testing.T) {

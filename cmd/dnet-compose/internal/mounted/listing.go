@@ -19,8 +19,8 @@ const maxEmptyDirectories = 100
 type ListingQuery struct {
 	Directory string
 	Roots     []string
-	// WithOthers also asks for the files that Git does not track.
-	WithOthers bool
+	// WithOthers also asks for the files that Git neither tracks nor ignores. WithIgnored then adds the ignored ones.
+	WithOthers, WithIgnored bool
 }
 
 // Listing is what Git knows of the files in one mount, including its submodules. The names are relative to the mount.
@@ -68,7 +68,7 @@ func ReadListings(ctx context.Context, q ListingQuery) map[string]Listing {
 
 	byPath := map[string]Listing{}
 	for top, inWorkTree := range byWorkTree {
-		found := listWorkTree(ctx, top, directory, inWorkTree, q.WithOthers)
+		found := listWorkTree(ctx, top, directory, inWorkTree, q)
 		for _, path := range inWorkTree {
 			byPath[path] = found.narrowTo(path)
 		}
@@ -86,16 +86,16 @@ func ReadListings(ctx context.Context, q ListingQuery) map[string]Listing {
 }
 
 // listWorkTree lists some paths of the work tree at top, which is empty if there is none. The result has absolute paths.
-func listWorkTree(ctx context.Context, top, directory string, paths []string, withOthers bool) (found Listing) {
+func listWorkTree(ctx context.Context, top, directory string, paths []string, q ListingQuery) (found Listing) {
 	repo := openRepository(top, directory)
 
 	switch {
 	case top != "" && !repo.isUnrelatedTo(ctx, directory):
-		found.Failure = repo.addFiles(ctx, &found, paths, withOthers)
+		found.Failure = repo.addFiles(ctx, &found, paths, q)
 		found.IsKnown = found.Failure == nil
-	case withOthers && hasIgnoreFile(directory, slices.Contains(paths, directory)):
+	case q.WithOthers && hasIgnoreFile(directory, slices.Contains(paths, directory)):
 		found.Failure = withEmptyRepository(ctx, directory, func(empty repository) error {
-			return empty.addFiles(ctx, &found, paths, withOthers)
+			return empty.addFiles(ctx, &found, paths, q)
 		})
 		found.HasIgnoreFile = true
 	}
@@ -143,7 +143,7 @@ func (l Listing) narrowTo(root string) Listing {
 }
 
 // addFiles adds the absolute paths of the files at or below some roots to a listing. It descends into other repositories.
-func (r repository) addFiles(ctx context.Context, to *Listing, roots []string, withOthers bool) error {
+func (r repository) addFiles(ctx context.Context, to *Listing, roots []string, q ListingQuery) error {
 	const submoduleMode = "160000 "
 
 	staged, err := r.listFiles(ctx, roots, "--stage")
@@ -161,8 +161,8 @@ func (r repository) addFiles(ctx context.Context, to *Listing, roots []string, w
 		}
 	}
 
-	if withOthers {
-		clones, err := r.addOthers(ctx, to, roots)
+	if q.WithOthers {
+		clones, err := r.addOthers(ctx, to, roots, q.WithIgnored)
 		if err != nil {
 			return err
 		}
@@ -172,7 +172,7 @@ func (r repository) addFiles(ctx context.Context, to *Listing, roots []string, w
 	for _, top := range nested {
 		if describe(filepath.Join(top, ".git")).isMissing() {
 			to.Absent = append(to.Absent, top)
-		} else if err := openRepository(top, r.top).addFiles(ctx, to, []string{top}, withOthers); err != nil {
+		} else if err := openRepository(top, r.top).addFiles(ctx, to, []string{top}, q); err != nil {
 			return err
 		}
 	}
@@ -181,7 +181,7 @@ func (r repository) addFiles(ctx context.Context, to *Listing, roots []string, w
 }
 
 // addOthers adds the undecided and the ignored files to a listing. It returns the clones that are no submodules.
-func (r repository) addOthers(ctx context.Context, to *Listing, roots []string) (clones []string, _ error) {
+func (r repository) addOthers(ctx context.Context, to *Listing, roots []string, withIgnored bool) (clones []string, _ error) {
 	undecided, err := r.listFiles(ctx, roots, "--others", "--exclude-standard")
 	if err != nil {
 		return nil, err
@@ -192,6 +192,10 @@ func (r repository) addOthers(ctx context.Context, to *Listing, roots []string) 
 		} else if filepath.Base(name) != ".DS_Store" && !isGeneratedByDnet(path) {
 			to.Undecided = append(to.Undecided, path)
 		}
+	}
+
+	if !withIgnored {
+		return clones, nil
 	}
 
 	// Some releases of Git fail for a root deep inside an ignored directory. These names only appear in notes.

@@ -39,7 +39,7 @@ func TestReadListings(t *testing.T) {
 			p.sh(p.project, test.script)
 
 			root := filepath.Join(p.project, test.root)
-			l := ReadListings(t.Context(), ListingQuery{Directory: filepath.Join(p.project, test.directory), Roots: []string{root}, WithOthers: true})[root]
+			l := ReadListings(t.Context(), ListingQuery{Directory: filepath.Join(p.project, test.directory), Roots: []string{root}, WithOthers: true, WithIgnored: true})[root]
 
 			got := fmt.Sprintf("tracked %v, undecided %v, ignored %v", l.Tracked, l.Undecided, l.Ignored)
 			if l.IsKnown {

@@ -20,6 +20,8 @@ type Query struct {
 	Listed, Recorded, Named []string
 	// Sought asks whether some paths exist.
 	Sought []string
+	// MountPoints lists the paths at which Docker may have created an empty file. With StopsAtData, such a file is no data.
+	MountPoints []string
 
 	// StopsAtData asks only for the entries that decide Tree.HasOnlyCopies and Tree.HasCopies, which spares the checksums of
 	// a database.
@@ -34,7 +36,7 @@ type Query struct {
 func (q Query) MapPaths(replace func(path string) string) Query {
 	q.Directory = replace(q.Directory)
 
-	for _, list := range []*[]string{&q.Copied, &q.Compared, &q.Mounts, &q.Data, &q.Writable, &q.Listed, &q.Recorded, &q.Named, &q.Sought} {
+	for _, list := range []*[]string{&q.Copied, &q.Compared, &q.Mounts, &q.Data, &q.Writable, &q.Listed, &q.Recorded, &q.Named, &q.Sought, &q.MountPoints} {
 		var replaced []string
 		for _, path := range *list {
 			replaced = append(replaced, replace(path))

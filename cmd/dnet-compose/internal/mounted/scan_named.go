@@ -178,7 +178,7 @@ func (l *checksumList) scanRecorded(root string, names, skipped []string) Tree {
 func (l *checksumList) probe(root string, skipped []string) Tree {
 	tree := l.describeRecorded(root, nil, skipped)
 
-	var hasCopies, hasData bool
+	var hasCopies, hasData, isEmptied bool
 	for name, entry := range tree.Entries {
 		hasCopies = hasCopies || (entry.hasContent() && len(l.Files[pathKey(filepath.Join(root, name))].Host) > 0)
 	}
@@ -187,13 +187,15 @@ func (l *checksumList) probe(root string, skipped []string) Tree {
 		tree.sumFiles()
 		tree = l.annotate(tree, skipped)
 
-		hasData = hasCopies && len(tree.listRemoved()) > 0
+		hasRemovals := len(tree.listRemoved()) > 0
+		hasData = hasCopies && hasRemovals
+		isEmptied = !hasCopies && hasRemovals && tree.Entries["."].exists()
 		for name, entry := range tree.Entries {
 			hasData = hasData || (entry.Kind != Directory && !tree.hasRecordedContent(name))
 		}
 	}
 
-	sample := Tree{Real: root, Entries: map[string]Entry{}}
+	sample := Tree{Real: root, Entries: map[string]Entry{}, IsEmptied: isEmptied}
 	if hasCopies {
 		sample.Entries["copy"] = Entry{Kind: File, Unchanged: true}
 	}
@@ -208,6 +210,17 @@ func (l *checksumList) probe(root string, skipped []string) Tree {
 // Query.StopsAtData.
 func (t Tree) HasOnlyCopies() bool {
 	return !t.TooLarge && !t.hasEntryBelow(".", func(e Entry) bool { return !e.Unchanged })
+}
+
+// IsWritten reports whether a container has added, changed or deleted any file of a mount. It is for the answer to Query.StopsAtData.
+func (t Tree) IsWritten() bool { return !t.HasOnlyCopies() || t.IsEmptied }
+
+// selectEmptyFiles returns those of some paths that are empty files, without symbolic links.
+func selectEmptyFiles(paths []string) []string {
+	return slices.DeleteFunc(resolveAll(paths), func(path string) bool {
+		entry := describe(path)
+		return entry.Kind != File || entry.Size > 0
+	})
 }
 
 // findListAbove returns the list of the nearest project's directory above a path, which may be a former directory of the project. The

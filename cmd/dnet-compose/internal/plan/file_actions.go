@@ -5,6 +5,13 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 )
 
+// MountQuestion asks whether to copy a writable mount in which Git tracks no file. --yes does not answer it.
+type MountQuestion struct {
+	Source, Text string
+	// MayStartEmpty is false for a single file.
+	MayStartEmpty bool
+}
+
 // RecordFiles notes the checksums of the project's own files on the host with the checkout.
 type RecordFiles struct {
 	Host  string

@@ -22,6 +22,8 @@ type Plan struct {
 	// Notes explain choices, Warnings name risks, and Questions need the user's consent.
 	Notes, Warnings, Questions []string
 	Actions                    []Action
+	// MountQuestions must be answered before a plan can be made. The plan is refused until then.
+	MountQuestions []MountQuestion
 	// Overrides has the Compose file with which the actions run Compose for each host.
 	Overrides *override.Set
 	// Readiness says when the containers that the actions start are ready.
@@ -100,6 +102,7 @@ func (p *Plan) Include(part Plan) {
 	lists.AddOnce(&p.Warnings, part.Warnings...)
 	lists.AddOnce(&p.Questions, part.Questions...)
 
+	p.MountQuestions = append(p.MountQuestions, part.MountQuestions...)
 	p.Add(part.Actions...)
 	p.PolicyCheck = cmp.Or(part.PolicyCheck, p.PolicyCheck)
 }

@@ -82,6 +82,9 @@ func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 	if planner.Err() != nil { // the other checks would lack the facts of a host, or advise on another project's files
 		return &planner.Plan
 	}
+	if planner.askAboutMounts() {
+		return &planner.Plan
+	}
 
 	planner.checkStart()
 	planner.checkUnstoppable()
@@ -146,7 +149,7 @@ func Run(p *project.Project, s survey.Survey, r plan.Request, host, service stri
 	r.IsOneOff = true
 	r.OneOff = project.Replica{Host: host, Service: service}
 	planner := newPlanner(p, s, r)
-	if planner.Include(planner.files.CheckOwners()); planner.Err() != nil {
+	if planner.Include(planner.files.CheckOwners()); planner.Err() != nil || planner.askAboutMounts() {
 		return &planner.Plan
 	}
 

@@ -227,6 +227,7 @@ func (r *Recorder) Begin(ctx context.Context) error {
 
 	if r.Survey.IsComplete {
 		r.record.Data = dataplan.Observe(r.Project, r.observe())
+		r.recordMountStates()
 		r.publishNotices(ctx)
 	}
 	if r.Request.Kind == plan.Deploy {

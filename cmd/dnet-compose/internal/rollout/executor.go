@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/cmdline"
@@ -50,6 +51,9 @@ type Executor struct {
 	gotFiles map[string][]string
 	// awaitingStop maps the ID of a host to the files that its next step installs.
 	awaitingStop map[string]*plan.InstallFiles
+	// writtenMounts lists the mounts in which installUnlessWritten has found data. The steps of a group add to it concurrently.
+	writtenMounts   []string
+	writtenMountsMu sync.Mutex
 	// recreated lists the replicas whose containers Compose has replaced.
 	recreated []project.Replica
 	// stoppedForMove lists the replicas that were stopped so that their data could be copied.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
@@ -32,7 +33,7 @@ func (e *Executor) stopAndInstall(ctx context.Context, run *stepRun) error {
 		err = e.checkNothingSaved(ctx, h, run.Left)
 	}
 	if err == nil && run.install != nil {
-		err = e.installMounts(ctx, h, run.install.Roots)
+		err = e.installUnlessWritten(ctx, h, *run.install)
 		run.hasInstalled = err == nil
 	}
 	if err != nil {
@@ -40,6 +41,25 @@ func (e *Executor) stopAndInstall(ctx context.Context, run *stepRun) error {
 	}
 
 	return nil
+}
+
+// installUnlessWritten installs the files of an action. It installs nothing, and fails, if a container has written to one of the
+// mounts that dnet copies as a whole. The record then marks that mount as data.
+func (e *Executor) installUnlessWritten(ctx context.Context, h *fleet.Host, action plan.InstallFiles) error {
+	written, err := e.listWritten(ctx, h, action.Unwritten)
+	if err != nil {
+		return err
+	}
+	if len(written) == 0 {
+		return e.installMounts(ctx, h, action.Roots)
+	}
+
+	e.writtenMountsMu.Lock()
+	defer e.writtenMountsMu.Unlock()
+	e.writtenMounts = append(e.writtenMounts, written...)
+
+	return cnm.E("", cnm.Conflict, fmt.Errorf("%s: a container has written to %s since the command began, so that is data now, "+
+		"and the checkout's newer files are left out; run the command again to deploy the rest", h.Name, lists.CommandLine(written...)))
 }
 
 // noteInstalled records the files that a step has installed after its stop.
@@ -73,7 +93,12 @@ func (e *Executor) listWritten(ctx context.Context, h *fleet.Host, roots []strin
 
 	report, err := h.Link.Agent.Scan(ctx, e.Project.DataQuery(roots))
 
-	return lists.Filter(roots, func(root string) bool { return !report.Trees[root].HasOnlyCopies() }), cnm.Wrap(h.Name, err)
+	isWritten := func(root string) bool {
+		tree := report.Trees[root]
+		return !tree.HasOnlyCopies() || (tree.IsEmptied && slices.Contains(e.Project.Configuration.Copied, root))
+	}
+
+	return lists.Filter(roots, isWritten), cnm.Wrap(h.Name, err)
 }
 
 // startAgain starts those of a host's containers that were running.

@@ -38,6 +38,10 @@ func (e *Executor) endDeployment(hasSucceeded bool) {
 		return
 	}
 
+	for _, root := range e.writtenMounts {
+		e.Store.Record.SetMountState(root, versions.Written)
+	}
+
 	running, completed := e.watcher.ListReady()
 	outcome := versions.Outcome{Succeeded: hasSucceeded, GotFiles: e.gotFiles, Completed: completed, FirstStarts: e.listFirstStarts()}
 	if hasSucceeded {

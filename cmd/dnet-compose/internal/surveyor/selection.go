@@ -25,16 +25,14 @@ func (s *surveyor) selectFiles(ctx context.Context, found project.Configuration)
 		}
 	}
 
-	// A read-only mount without tracked files gets all of them, also inside a writable one.
+	// A read-only mount without tracked files gets all of its files, also inside a writable one. So does a mount in found.Copied.
 	selective := lists.Filter(copied, func(root string) bool {
 		isWhole := root == p.Directory() && isCopied
-		return isWhole || slices.Contains(found.Tracked, root) || (p.IsShared(root) && s.found.Listings[root].HasTrackedFiles())
+		isTracked := slices.Contains(found.Tracked, root) || (p.IsShared(root) && s.found.Listings[root].HasTrackedFiles())
+		return isWhole || (isTracked && !slices.Contains(found.Copied, root))
 	})
 
-	// A command that changes nothing needs the other files of a writable mount only if Git tracks none.
-	withOthers := lists.Filter(selective, func(root string) bool {
-		return (s.want.Lock && isCopied) || !p.IsShared(root) || !s.found.Listings[root].IsKnown
-	})
+	withOthers := lists.Filter(selective, func(root string) bool { return isCopied || !p.IsShared(root) || !s.found.Listings[root].IsKnown })
 	maps.Copy(s.found.Listings, s.readListings(ctx, withOthers, true))
 
 	for _, root := range selective {
@@ -43,8 +41,10 @@ func (s *surveyor) selectFiles(ctx context.Context, found project.Configuration)
 			continue
 		}
 
+		// A stray file in the project's directory may be a backup or a dump, so the plan refuses it. A new file in a mount that
+		// containers use in the checkout may be their data.
 		names := slices.Concat(listing.Tracked, listing.Absent)
-		if !p.IsShared(root) || !listing.IsKnown {
+		if !listing.IsKnown || (root != p.Directory() && !s.isUsedInCheckout(root)) {
 			names = append(names, listing.Undecided...)
 		}
 		if !p.IsShared(root) {

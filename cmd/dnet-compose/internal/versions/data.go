@@ -119,3 +119,31 @@ func (c *Copies) CompleteMove(source, target Copy) {
 
 	c.MakeLive(target)
 }
+
+// MountState says whether dnet copies the checkout's files into a writable mount in which Git tracks no file.
+type MountState string
+
+// The states of such a mount.
+const (
+	// Copied is a mount that dnet keeps equal to the checkout's.
+	Copied MountState = "copied"
+	// Written is a mount that was Copied until a container wrote there. It is data for good.
+	Written MountState = "written"
+	// Uncopied is a mount that has started empty, or with the hosts' own files.
+	Uncopied MountState = "uncopied"
+)
+
+// SetMountState records the state of the mount with a source. The empty state forgets the mount. Nothing replaces Written.
+func (r *Record) SetMountState(source string, state MountState) {
+	if r.Mounts == nil {
+		r.Mounts = map[string]MountState{}
+	}
+
+	switch {
+	case r.Mounts[source] == Written:
+	case state == "":
+		delete(r.Mounts, source)
+	default:
+		r.Mounts[source] = state
+	}
+}

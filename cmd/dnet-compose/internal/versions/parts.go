@@ -101,6 +101,11 @@ func (r *Record) addDiverged(other *Record) {
 	for _, known := range other.Data {
 		r.Data.AddIfNewer(known)
 	}
+	for source, state := range other.Mounts {
+		if state == Written || r.Mounts[source] == "" {
+			r.SetMountState(source, state)
+		}
+	}
 	for key, stamp := range other.Stamps {
 		r.SetStamp(key, max(r.Stamps[key], stamp))
 	}
