@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -309,4 +310,17 @@ func TestWholeDirectoryRefusesStrayFiles(t *testing.T) {
 			s.fails("up --yes", "neither tracks nor ignores: /home/alice/app/.env.bak")
 		})
 	}
+}
+
+func TestOnlyADryRunNamesEveryFile(t *testing.T) {
+	withConfiguration(t, "host1;host2 web", func(s *fakeSite) {
+		for i := range 25 {
+			s.writeInCheckout(fmt.Sprint("conf/page", i), "page", 0o644)
+		}
+
+		all := strings.Count(s.succeeds("up --dry-run"), "conf/page")
+		if first := strings.Count(s.succeeds("up", "host2: copy 15 more"), "conf/page"); all < 25 || first > 11 {
+			s.t.Errorf("the dry run names %d files, and up %d", all, first)
+		}
+	})
 }

@@ -24,7 +24,7 @@ func (p *Planner) planReaderChecks(h *survey.Facts, services []string) {
 				continue
 			}
 
-			private := mounted.PrivateFiles(p.Files, h.Files, root)
+			private := h.Comparisons[root].Private
 			for _, path := range lists.SortedKeys(private) {
 				file := plan.PrivateFile{Path: path, Entry: private[path], Remedy: p.allowReadCommand(h, path)}
 				check.Files = append(check.Files, file)

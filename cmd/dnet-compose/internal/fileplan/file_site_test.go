@@ -148,7 +148,13 @@ func stopContainer(h *survey.Facts, container *survey.Container) {
 	delete(h.Mounts.Started, container.ID)
 }
 
-func (s *fileSite) newPlanner() *Planner { return New(s.placed, s.Survey, s.request) }
+func (s *fileSite) newPlanner() *Planner {
+	for _, h := range s.Hosts {
+		s.CompareFiles(s.placed, h)
+	}
+
+	return New(s.placed, s.Survey, s.request)
+}
 
 // stageFiles returns a planner that has planned the command's copies, and that plan.
 func (s *fileSite) stageFiles(moves ...*plan.MoveData) (*Planner, plan.Plan) {

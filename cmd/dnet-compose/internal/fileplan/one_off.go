@@ -53,7 +53,7 @@ func (p *Planner) willEqual(h *survey.Facts, path string) bool {
 		return mounted.Below(data, path)
 	})
 
-	d := mounted.Compare(p.Files, h.Files, path)
+	d := h.Comparisons[path].Difference
 	staying := slices.Concat(d.Kept, d.Untracked, d.Unclaimed, d.Missing, d.Denied.CompareHere, d.Denied.CompareThere)
 
 	return !containsWritablePath && !h.Files.Trees[path].HasOthers && len(staying) == 0

@@ -129,6 +129,7 @@ func TestFileChecks(t *testing.T) {
 				step(s)
 			}
 
+			s.CompareFiles(p, s.B)
 			c := New(p, s.Survey, plan.Request{Services: []string{"web"}}).PlanFiles([]string{"web"})
 			if err := c.Err(); (err == nil) != (test.refusal == "") || !strings.Contains(fmt.Sprint(err), test.refusal) {
 				t.Errorf("the refusal is %v, want %q", err, test.refusal)

@@ -113,7 +113,7 @@ func (p *Planner) noteLeftOutFiles(h *survey.Facts, services []string, onlyOnceC
 		case !isLeftOut || !p.project.AnyMounts(services, root):
 			continue
 		case mount.IsFile:
-			isLeftOut = p.Files != nil && h.Files != nil && len(mounted.Differing(p.Files, h.Files, root)) > 0
+			isLeftOut = len(h.Comparisons[root].Differing) > 0
 		default:
 			isLeftOut = !mount.IsUsedInCheckout && (mount.State == versions.Written || !onlyOnceCopied)
 		}

@@ -260,7 +260,7 @@ func (f *Fleet) ForgetFacts() {
 	f.checkoutHosts, f.engines = nil, nil
 
 	for _, h := range f.Hosts {
-		h.Files = nil
+		h.Files, h.Comparisons = nil, nil
 		h.Hashes = nil
 		h.Images = survey.ImageFacts{}
 		h.Mounts = survey.MountFacts{}

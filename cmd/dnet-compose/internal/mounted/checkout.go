@@ -2,7 +2,7 @@ package mounted
 
 import (
 	"crypto/sha256"
-	"fmt"
+	"encoding/hex"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -58,7 +58,7 @@ type Mark struct {
 
 func shortSum(text string) string {
 	sum := sha256.Sum256([]byte(text))
-	return fmt.Sprintf("%x", sum[:12])
+	return hex.EncodeToString(sum[:12])
 }
 
 // version identifies the content of a file.
@@ -83,7 +83,7 @@ func (r *Report) markOf(tree Tree, name string) Mark {
 
 // isMountSource reports whether an entry of one of the report's trees is the source of a mount.
 func (r *Report) isMountSource(tree Tree, name string) bool {
-	return name == "." || slices.Contains(r.Mounts, filepath.Join(tree.Real, name))
+	return name == "." || slices.Contains(r.Mounts, join(tree.Real, name))
 }
 
 // withMark adds a mark, in place of the same checkout's earlier one for that version. Only the newest maxMarks stay.
@@ -166,7 +166,7 @@ func RecordOriginals(project *Report, root string) (out []Change) {
 		// An unreadable file has no known version, and originOf does not protect Git's own files.
 		isRecorded := entry.Unchanged && slices.Contains(tree.Marks[name], mark)
 		if !isRecorded && !entry.Unreadable && !isGitInternal(name) {
-			path := filepath.Join(tree.Real, name)
+			path := join(tree.Real, name)
 			out = append(out, Change{Operation: Record, Path: path, Was: entry, Is: entry, Mark: mark})
 		}
 	}

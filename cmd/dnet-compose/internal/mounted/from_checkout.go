@@ -117,7 +117,7 @@ func PrivateFiles(project, host *Report, root string) map[string]Entry {
 			entry = onHost
 		}
 
-		if name != "." && isClosed[filepath.Dir(name)] {
+		if name != "." && isClosed[parentOf(name)] {
 			isClosed[name] = true
 		} else if entry.isFileOrDirectory() && entry.audience() != allUsers {
 			isClosed[name] = true

@@ -60,7 +60,7 @@ func (r *Report) listDroppedCopies(hosts []*Report) (paths []string) {
 			tree := r.Trees[root]
 			for name, onHost := range hostTree.Entries {
 				if tree.IsWhole && onHost.isCopy() && tree.Entries[name].isMissing() {
-					paths = append(paths, filepath.Join(tree.Real, name))
+					paths = append(paths, join(tree.Real, name))
 				}
 			}
 		}
@@ -94,7 +94,7 @@ func (r *Report) ForgetIgnoredRemovals(ctx context.Context) {
 	for _, tree := range r.Trees {
 		var paths []string
 		for _, name := range tree.listRemoved() {
-			paths = append(paths, filepath.Join(tree.Real, name))
+			paths = append(paths, join(tree.Real, name))
 		}
 
 		ignored := r.findIgnored(ctx, paths)
@@ -125,7 +125,7 @@ func (r *Report) collectGitQuestions(hosts []*Report) map[gitQuestion]bool {
 
 				origin := r.originOf(projectTree, hostTree, name)
 				question := gitQuestion{
-					fileVersion: fileVersion{path: filepath.Join(projectTree.Real, name), version: onHost.version()},
+					fileVersion: fileVersion{path: join(projectTree.Real, name), version: onHost.version()},
 					isDeleted:   projectTree.Entries[name].isMissing(),
 					isForeign:   origin == fromOtherCheckout || (isUnrecorded && !onHost.Unchanged),
 				}

@@ -29,6 +29,9 @@ type checksumList struct {
 	// Files and Mounts are indexed by pathKey(path).
 	Files  map[string]fileRecord `json:"files"`
 	Mounts map[string]stamp      `json:"mounts"`
+
+	// sums is the cache of the store from which the list was read.
+	sums sumCache
 }
 
 // fileRecord is a file that dnet has written, or found equal to the project's.
@@ -59,7 +62,7 @@ type stamp struct {
 }
 
 // pathKey quotes a path, because JSON cannot hold every file name.
-func pathKey(path string) string { return strconv.QuoteToASCII(path) }
+func pathKey(path string) string { return string(appendQuoted(nil, path)) }
 
 func (s *Store) listPath(directory string) string { return s.listPathIn(s.State, directory) }
 
@@ -69,14 +72,55 @@ func (s *Store) listPathIn(state, directory string) string {
 	return filepath.Join(state, fmt.Sprintf("%x.json", sum[:16]))
 }
 
-// readList returns the list of checksums of a project's directory, including the records of the former lists.
+// readList returns the list of checksums of a project's directory, including the records of the former lists. The caller must
+// not change it. A command needs the list several times, so it is parsed again only if one of its files has changed.
 func (s *Store) readList(directory string) (*checksumList, error) {
+	s.lastListMu.Lock()
+	defer s.lastListMu.Unlock()
+
+	now := time.Now()
+	var states []fileState
+	for _, state := range s.stateDirectories() {
+		states = append(states, describe(s.listPathIn(state, directory)).state)
+	}
+	if last := s.lastList; last.directory == directory && slices.Equal(last.states, states) {
+		return last.list, nil
+	}
+
 	merged, err := s.readFormerLists(directory)
+	if err == nil {
+		merged.sums = s.sumCache()
+		err = merged.addFile(s.listPath(directory))
+	}
 	if err != nil {
 		return nil, err
 	}
 
-	return merged, merged.addFile(s.listPath(directory))
+	if len(merged.Files) > 0 && !slices.ContainsFunc(states, func(s fileState) bool { return s.Size > 0 && !s.isSettled(now) }) {
+		s.lastList = parsedList{directory: directory, states: states, list: merged}
+	}
+
+	return merged, nil
+}
+
+// parsedList is the list of a project's directory, with the states that its files had before they were read.
+type parsedList struct {
+	directory string
+	states    []fileState
+	list      *checksumList
+}
+
+// readListForUpdate is readList for a caller that changes the list, and has locked it.
+func (s *Store) readListForUpdate(directory string) (*checksumList, error) {
+	shared, err := s.readList(directory)
+	if err != nil {
+		return nil, err
+	}
+
+	own := *shared
+	own.Files, own.Mounts = maps.Clone(shared.Files), maps.Clone(shared.Mounts)
+
+	return &own, nil
 }
 
 // addFile adds the records of a stored list, which take precedence. The file may be missing.
@@ -133,13 +177,13 @@ func (s *Store) lockList(ctx context.Context, directory string) (*filelock.Lock,
 // the entries whose fingerprint is still one that the list has recorded. It also adds the marks of the files that are gone, or
 // that an unreadable directory hides.
 func (l *checksumList) annotate(tree Tree, skipped []string) Tree {
-	tree.Marks = map[string][]Mark{}
+	tree.Marks = make(map[string][]Mark, len(tree.Entries))
 	tree.Identities = map[string]string{}
 	records := l.listRecordsBelow(tree.Real)
 
 	for name, entry := range tree.Entries {
 		if entry.Kind == Directory {
-			tree.Identities[name] = fileid.Of(filepath.Join(tree.Real, name))
+			tree.Identities[name] = fileid.Of(join(tree.Real, name))
 		}
 
 		record := records[name]
@@ -155,9 +199,10 @@ func (l *checksumList) annotate(tree Tree, skipped []string) Tree {
 
 	skipped = selectInside(tree.Real, skipped)
 	for name, record := range records {
-		path := filepath.Join(tree.Real, name)
-		isUndescribed := tree.Entries[name].isMissing() && record.isSettled() && !belowAny(path, skipped)
-		if isUndescribed && (tree.isHidden(name) || describe(path).isMissing()) {
+		if tree.Entries[name].exists() || !record.isSettled() {
+			continue
+		}
+		if path := join(tree.Real, name); !belowAny(path, skipped) && (tree.isHidden(name) || describe(path).isMissing()) {
 			tree.Marks[name] = record.Marks
 		}
 	}
@@ -178,7 +223,7 @@ func (s *Store) recordEqual(b Batch) error {
 	}
 	defer lock.Release() //nolint:errcheck // nothing is written to it
 
-	checksums, err := s.readList(b.Directory)
+	checksums, err := s.readListForUpdate(b.Directory)
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ func (s *Store) versionDirectory(project, version string) string {
 // already has a copy of the mount, Pin returns that one. The caller must hold the project's lock.
 func (s *Store) Pin(project, version, root string, skipped []string) (string, error) {
 	return s.pinTree(project, version, root, func() (Tree, error) {
-		tree := scanTree(Resolve(root), s.skippedPaths(skipped), MaxFiles, MaxBytes)
+		tree := s.sumCache().scanTree(Resolve(root), s.skippedPaths(skipped), MaxFiles, MaxBytes)
 		maps.Copy(tree.Entries, findHoles(root, skipped)) // adds the empty mount points
 
 		return tree, nil
@@ -102,7 +102,7 @@ func findEqualFiles(tree Tree, earlier, base string) map[string]string {
 	}
 
 	login := describeLogin()
-	for name, kept := range scanTree(earlier, nil, MaxFiles, MaxBytes).Entries {
+	for name, kept := range noCache.scanTree(earlier, nil, MaxFiles, MaxBytes).Entries {
 		wanted := login.withPermittedOwner(tree.Entries[name])
 		if kept.Kind == File && !kept.Unreadable && kept.fingerprint() == wanted.fingerprint() && kept.Modified.Equal(wanted.Modified) {
 			equal[filepath.Join(base, name)] = filepath.Join(earlier, name)

@@ -42,7 +42,7 @@ func TestListedMountHasOnlyTheNamedFiles(t *testing.T) {
 			return paths
 		}
 
-		tree := scanListed(root, strings.Fields(test.named), toPaths(test.complete), toPaths(test.skipped))
+		tree := noCache.scanListed(root, strings.Fields(test.named), toPaths(test.complete), toPaths(test.skipped))
 		if got := joinEntryNames(tree); got != test.want || tree.TooLarge {
 			t.Errorf("%s: the mount has %q, and is too large: %t; want %q", test.name, got, tree.TooLarge, test.want)
 		}
@@ -86,7 +86,7 @@ func TestMountAtItsLimitIsRead(t *testing.T) {
 		{root: "a", maxFiles: 3, maxBytes: 1, isTooLarge: true, areNamed: true},
 		{root: ".", maxFiles: 2, maxBytes: 4, isTooLarge: true},
 	} {
-		tree := scanTree(filepath.Join(p.project, test.root), nil, test.maxFiles, test.maxBytes)
+		tree := noCache.scanTree(filepath.Join(p.project, test.root), nil, test.maxFiles, test.maxBytes)
 		if tree.TooLarge != test.isTooLarge || tree.HasTooManyFiles() == test.areNamed || (tree.Entries["a"].Sum == "") != test.isTooLarge {
 			t.Errorf("%+v gives %+v", test, tree)
 		}
@@ -94,7 +94,7 @@ func TestMountAtItsLimitIsRead(t *testing.T) {
 
 	// The files are missing, so an attempt to read one shows, and takes no time.
 	tree := Tree{Real: p.project, Entries: map[string]Entry{"at": {Kind: File, Size: MaxBytes}, "beyond": {Kind: File, Size: MaxBytes + 1}}}
-	tree.sumFiles()
+	noCache.sumFiles(tree)
 	if !tree.Entries["at"].Unreadable || tree.Entries["beyond"].Sum != oversized {
 		t.Errorf("the files at and beyond the limit are %+v", tree.Entries)
 	}
@@ -108,7 +108,7 @@ func TestClosedDirectoryIsNotEmpty(t *testing.T) {
 	root := filepath.Join(p.project, "conf")
 
 	p.check(kerneltest.WithoutCapabilities(func() {
-		if tree := scanTree(root, nil, MaxFiles, MaxBytes); !tree.Entries["closed"].Unreadable || tree.Entries["."].Unreadable {
+		if tree := noCache.scanTree(root, nil, MaxFiles, MaxBytes); !tree.Entries["closed"].Unreadable || tree.Entries["."].Unreadable {
 			t.Errorf("the mount has %+v", tree.Entries)
 		}
 		if empty := listEmptyDirectories(root); empty != nil {

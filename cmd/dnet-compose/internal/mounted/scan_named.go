@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // A mount to which containers write may have any number of uploads beside the project's files. So the checkout describes only the
@@ -30,8 +31,8 @@ func describeNamed(root string, names, skipped []string) Tree {
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
-		path := filepath.Join(root, name)
-		if tree.Entries[filepath.Dir(name)].Kind != Directory || slices.Contains(skipped, path) || isGeneratedByDnet(path) {
+		path := join(root, name)
+		if tree.Entries[parentOf(name)].Kind != Directory || slices.Contains(skipped, path) || isGeneratedByDnet(path) {
 			continue
 		}
 		if entry := describe(path); entry.Kind == Directory || (entry.exists() && isNamed[name]) {
@@ -55,7 +56,7 @@ func namesBelow(directory string, paths []string) (names []string) {
 
 // scanListed describes the named files of a checkout's mount. It adds all files of the mounts in complete that lie inside it, and the
 // directories above the skipped paths.
-func scanListed(root string, names, complete, skipped []string) Tree {
+func (c sumCache) scanListed(root string, names, complete, skipped []string) Tree {
 	inside := namesBelow(root, complete)
 	tree := describeNamed(root, slices.Concat(names, inside, namesBelow(root, skipped)), skipped)
 
@@ -66,14 +67,14 @@ func scanListed(root string, names, complete, skipped []string) Tree {
 	if tree.TooLarge = size > MaxBytes || len(tree.Entries) > MaxFiles; tree.TooLarge {
 		return tree
 	}
-	tree.sumFiles()
+	c.sumFiles(tree)
 
 	for _, top := range inside {
 		if top == "." || tree.Entries[top].Kind != Directory {
 			continue
 		}
 
-		part := scanTree(filepath.Join(root, top), skipped, MaxFiles, MaxBytes)
+		part := c.scanTree(filepath.Join(root, top), skipped, MaxFiles, MaxBytes)
 		tree.TooLarge = tree.TooLarge || part.TooLarge
 		for name, entry := range part.Entries {
 			tree.Entries[filepath.Join(top, name)] = entry
@@ -84,7 +85,7 @@ func scanListed(root string, names, complete, skipped []string) Tree {
 }
 
 // sumFiles adds the checksums of all files in a tree.
-func (t Tree) sumFiles() {
+func (c sumCache) sumFiles(t Tree) {
 	var names []string
 	for name, entry := range t.Entries {
 		if entry.Size > MaxBytes {
@@ -95,7 +96,7 @@ func (t Tree) sumFiles() {
 		}
 	}
 
-	t.addChecksums(names)
+	c.addChecksums(t, names)
 }
 
 // listRecordsBelow returns the records of the files at or below a path, by their names relative to it.
@@ -130,7 +131,7 @@ func (t *Tree) noteOthersIn(directory string, skipped []string) {
 	var isOccupied bool
 
 	err := visitDirectory(filepath.Join(t.Real, directory), func(entry os.DirEntry) bool {
-		name := filepath.Join(directory, entry.Name())
+		name := strings.TrimPrefix(directory+"/"+entry.Name(), "./")
 		if t.Entries[name].exists() {
 			return true
 		}
@@ -168,7 +169,7 @@ func mayBeData(path string, skipped []string) (isData bool) {
 // scanRecorded is describeRecorded with the checksums, and with what the list says of each file.
 func (l *checksumList) scanRecorded(root string, names, skipped []string) Tree {
 	tree := l.describeRecorded(root, names, skipped)
-	tree.sumFiles()
+	l.sums.sumFiles(tree)
 
 	return l.annotate(tree, skipped)
 }
@@ -184,7 +185,7 @@ func (l *checksumList) probe(root string, skipped []string) Tree {
 	}
 
 	if hasData = tree.HasOthers; !hasData {
-		tree.sumFiles()
+		l.sums.sumFiles(tree)
 		tree = l.annotate(tree, skipped)
 
 		hasRemovals := len(tree.listRemoved()) > 0

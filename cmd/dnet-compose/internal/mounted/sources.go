@@ -55,7 +55,7 @@ func (s *Store) DescribeSources(q SourceQuery) Sources {
 			}
 		}
 
-		entry := describeSource(Resolve(root))
+		entry := checksums.sums.describeSource(Resolve(root))
 		if entry.isMissing() {
 			continue
 		}
@@ -69,20 +69,20 @@ func (s *Store) DescribeSources(q SourceQuery) Sources {
 	}
 
 	for use, path := range findReplaced(q.Uses) {
-		sources.Replaced[use] = describeSource(path)
+		sources.Replaced[use] = noCache.describeSource(path)
 	}
 
 	return sources
 }
 
 // describeSource returns the entry of a path, with a checksum unless the file is too large to read on every command.
-func describeSource(path string) Entry {
+func (c sumCache) describeSource(path string) Entry {
 	entry := describe(path)
 	if entry.Size > maxComparedBytes {
 		return entry
 	}
 
-	return withSum(path, entry)
+	return c.sumSource(path, entry)
 }
 
 // ContentID identifies the contents of a file. A large file is identified by its size and time, so that a command

@@ -38,7 +38,7 @@ func TestSourceAtTheLimitHasAnID(t *testing.T) {
 	p := newPair(t)
 	p.sh(p.host, fmt.Sprintf("truncate --size %d file", maxComparedBytes))
 
-	if describeSource(filepath.Join(p.host, "file")).ContentID() == "" {
+	if noCache.describeSource(filepath.Join(p.host, "file")).ContentID() == "" {
 		t.Error("the file has no ID, and so equals every other of its size")
 	}
 }

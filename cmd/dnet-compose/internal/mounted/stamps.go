@@ -14,7 +14,7 @@ func (l *checksumList) updateStamps(roots []string) (changed bool) {
 	for _, root := range roots {
 		path := Resolve(root)
 		entry := describe(path)
-		current := stamp{Identity: sourceIdentity(path, entry), Replaced: time.Now()}
+		current := stamp{Identity: l.sourceIdentity(path, entry), Replaced: time.Now()}
 		last, wasStamped := l.Mounts[pathKey(root)]
 		if wasStamped && last.Identity == current.Identity {
 			continue
@@ -36,10 +36,10 @@ func (l *checksumList) updateStamps(roots []string) (changed bool) {
 
 // sourceIdentity returns a string that changes when a mount's source is replaced. A directory is identified by its
 // inode, because running containers see changes inside it, but do not see a new directory at the same path.
-func sourceIdentity(path string, entry Entry) string {
+func (l *checksumList) sourceIdentity(path string, entry Entry) string {
 	switch {
 	case entry.Kind == File && entry.Size <= maxComparedBytes:
-		return withSum(path, entry).fingerprint()
+		return l.sums.sumSource(path, entry).fingerprint()
 	case entry.Kind == File:
 		return fmt.Sprint(entry.Size, " bytes of ", entry.Modified.UnixNano())
 	}

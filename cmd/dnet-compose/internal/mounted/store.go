@@ -34,6 +34,9 @@ type Store struct {
 	// summarized has the trees that Scan has summarized, by their real paths. summarizedMu guards it, since scans may overlap.
 	summarized   map[string]Tree
 	summarizedMu sync.Mutex
+	// lastList is the result of the last call of readList. lastListMu guards it.
+	lastList   parsedList
+	lastListMu sync.Mutex
 	// staged is nil until Stage has succeeded.
 	staged *staging
 }

@@ -55,7 +55,7 @@ func (r Run) hasSameAttributes(other Run) bool {
 }
 
 // quotedSum is the end of an entry's fingerprint.
-func (e Entry) quotedSum() string { return fmt.Sprintf("%+q", e.Sum) }
+func (e Entry) quotedSum() string { return string(appendQuoted(nil, e.Sum)) }
 
 // listBuckets returns the names in some of a tree's buckets. Entries of one kind are consecutive, because they tend to share their
 // attributes. The top of the tree is in no bucket, and neither are unreadable entries.

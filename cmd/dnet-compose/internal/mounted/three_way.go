@@ -135,7 +135,7 @@ func (c *comparison) forgetData() {
 	for _, name := range slices.Sorted(maps.Keys(c.hostTree.Marks)) {
 		isChanged := c.hostTree.isRemoved(name) || c.isEditedOnHost(name)
 		if isChanged && len(c.hostTree.Marks[name]) > 0 && c.projectTree.Entries[name].isMissing() {
-			c.Forgotten = append(c.Forgotten, filepath.Join(c.hostTree.Real, name))
+			c.Forgotten = append(c.Forgotten, join(c.hostTree.Real, name))
 		}
 	}
 }
@@ -181,7 +181,7 @@ func findArrivingExposures(project, host *Report, root string, d Difference, wri
 	c.Changes, c.Parents, c.Above = d.Changes, d.Parents, d.Above
 
 	c.addExposures(slices.DeleteFunc(sortedNames(c.projectTree), func(name string) bool {
-		return c.hostTree.Entries[name].isMissing() && !written[filepath.Join(c.hostTree.Real, name)]
+		return c.hostTree.Entries[name].isMissing() && !written[join(c.hostTree.Real, name)]
 	}))
 	for i := range c.Exposures {
 		c.Exposures[i].IsNew = true
@@ -261,7 +261,7 @@ func (t Tree) ListEdits(isNew func(Entry) bool) (paths []string) {
 
 	slices.Sort(names)
 	for _, name := range names {
-		paths = append(paths, filepath.Join(t.Real, name))
+		paths = append(paths, join(t.Real, name))
 	}
 
 	return paths

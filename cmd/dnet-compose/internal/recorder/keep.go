@@ -102,8 +102,8 @@ func (r *Recorder) findReplacedMounts(h *fleet.Host) []versions.Mount {
 	for _, service := range r.Project.ServicesOn(h.Name, r.pending.Healthy) {
 		for _, m := range r.record.Of(service).Current.Mounts {
 			next := r.pending.Next[service]
-			isPresent := h.Files.Trees[m.Root].Checksum(m.Root, r.Project.UnversionedPaths()) == m.Sum
-			if isPresent && next != nil && !slices.Contains(next.Mounts, m) {
+			changes := next != nil && !slices.Contains(next.Mounts, m)
+			if changes && h.Files.Trees[m.Root].Checksum(m.Root, r.Project.UnversionedPaths()) == m.Sum {
 				replaced = append(replaced, m)
 			}
 		}

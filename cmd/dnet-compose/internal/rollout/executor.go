@@ -231,6 +231,10 @@ func (e *Executor) announceWithPrefix(action plan.Action, prefix string) {
 // showAction prints what an action would do, in a dry run. Where Compose can add details, it also runs Compose, which
 // then gets --dry-run.
 func (e *Executor) showAction(ctx context.Context, action plan.Action) error {
+	if install, isInstall := action.(plan.InstallFiles); isInstall {
+		install.NamesAll = true
+		action = install
+	}
 	e.announceWithPrefix(action, "would ")
 
 	if down, isDown := action.(plan.TakeDown); isDown && down.RemovesImages { // only Compose knows which images
