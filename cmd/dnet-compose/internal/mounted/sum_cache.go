@@ -88,6 +88,7 @@ func (c sumCache) addChecksums(t Tree, names []string) {
 	}
 
 	for i, name := range names {
+		entries[i].state = fileState{} // equal files have equal entries
 		t.Entries[name] = entries[i]
 	}
 }
