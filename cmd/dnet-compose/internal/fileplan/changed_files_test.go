@@ -17,6 +17,8 @@ import (
 )
 
 func (s *fileSite) chooseWebLabel() string {
+	s.CompareFiles(s.placed, s.B)
+
 	return ChooseMountLabels(s.placed, s.Survey, s.request)[project.Replica{Host: "b", Service: "web"}]
 }
 
