@@ -106,10 +106,16 @@ func PrivateFiles(project, host *Report, root string) map[string]Entry {
 		return nil
 	}
 
-	tree := project.forHost(host, root).Trees[root]
+	private := map[string]Entry{}
 	hostTree := host.Trees[root]
 
-	private := map[string]Entry{}
+	// Most mounts are open to all on both sides. Only a mount of the whole directory gets a narrower mode than it has here.
+	isPrivate := func(e Entry) bool { return e.isFileOrDirectory() && e.audience() != allUsers }
+	if original := project.Trees[root]; original.Real != project.Directory && !original.hasEntryBelow(".", isPrivate) && !hostTree.hasEntryBelow(".", isPrivate) {
+		return private
+	}
+
+	tree := project.forHost(host, root).Trees[root]
 	isClosed := map[string]bool{}
 	for _, name := range sortedNames(tree) {
 		entry := tree.Entries[name]
@@ -119,7 +125,7 @@ func PrivateFiles(project, host *Report, root string) map[string]Entry {
 
 		if name != "." && isClosed[parentOf(name)] {
 			isClosed[name] = true
-		} else if entry.isFileOrDirectory() && entry.audience() != allUsers {
+		} else if isPrivate(entry) {
 			isClosed[name] = true
 			private[filepath.Join(root, name)] = entry
 		}

@@ -1,6 +1,7 @@
 package mounted
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -12,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
@@ -32,6 +34,8 @@ type checksumList struct {
 
 	// sums is the cache of the store from which the list was read.
 	sums sumCache
+	// recordsByRoot remembers the results of listRecordsBelow. It is nil for a list that may change.
+	recordsByRoot *sync.Map
 }
 
 // fileRecord is a file that dnet has written, or found equal to the project's.
@@ -62,7 +66,7 @@ type stamp struct {
 }
 
 // pathKey quotes a path, because JSON cannot hold every file name.
-func pathKey(path string) string { return string(appendQuoted(nil, path)) }
+func pathKey(path string) string { return string(appendQuoted(nil, path, strconv.AppendQuoteToASCII)) }
 
 func (s *Store) listPath(directory string) string { return s.listPathIn(s.State, directory) }
 
@@ -81,7 +85,7 @@ func (s *Store) readList(directory string) (*checksumList, error) {
 	now := time.Now()
 	var states []fileState
 	for _, state := range s.stateDirectories() {
-		states = append(states, describe(s.listPathIn(state, directory)).state)
+		states = append(states, *cmp.Or(describe(s.listPathIn(state, directory)).state, &fileState{}))
 	}
 	if last := s.lastList; last.directory == directory && slices.Equal(last.states, states) {
 		return last.list, nil
@@ -89,7 +93,7 @@ func (s *Store) readList(directory string) (*checksumList, error) {
 
 	merged, err := s.readFormerLists(directory)
 	if err == nil {
-		merged.sums = s.sumCache()
+		merged.sums, merged.recordsByRoot = s.sumCache(), &sync.Map{}
 		err = merged.addFile(s.listPath(directory))
 	}
 	if err != nil {
@@ -118,6 +122,7 @@ func (s *Store) readListForUpdate(directory string) (*checksumList, error) {
 	}
 
 	own := *shared
+	own.recordsByRoot = nil
 	own.Files, own.Mounts = maps.Clone(shared.Files), maps.Clone(shared.Mounts)
 
 	return &own, nil
@@ -135,7 +140,11 @@ func (l *checksumList) addFile(path string) error {
 	}
 
 	stored.migrateUnmarked(l)
-	maps.Copy(l.Files, stored.Files)
+	if len(l.Files) == 0 && stored.Files != nil {
+		l.Files = stored.Files
+	} else {
+		maps.Copy(l.Files, stored.Files)
+	}
 	maps.Copy(l.Mounts, stored.Mounts)
 
 	return nil

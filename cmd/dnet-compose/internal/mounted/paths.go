@@ -3,7 +3,6 @@ package mounted
 import (
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -73,11 +72,11 @@ func parentOf(name string) string {
 	return "."
 }
 
-// appendQuoted is strconv.AppendQuoteToASCII, but faster for text that needs no escapes.
-func appendQuoted(to []byte, text string) []byte {
+// appendQuoted calls one of the quoting functions of package strconv, which are slow, only if the text needs an escape.
+func appendQuoted(to []byte, text string, quote func([]byte, string) []byte) []byte {
 	for i := range len(text) {
 		if c := text[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
-			return strconv.AppendQuoteToASCII(to, text)
+			return quote(to, text)
 		}
 	}
 

@@ -17,20 +17,28 @@ const oversized = "oversized"
 
 // describeNamed describes root, some names below it, and the directories in between. It follows no link, and computes no checksum.
 func describeNamed(root string, names, skipped []string) Tree {
-	wanted, isNamed := map[string]bool{}, map[string]bool{}
+	// isNamed is false for a directory that only lies above a name.
+	isNamed := make(map[string]bool, len(names))
 	for _, name := range names {
+		if name == "." || !filepath.IsLocal(name) {
+			continue
+		}
+
 		isNamed[name] = true
-		for ; name != "." && filepath.IsLocal(name) && !wanted[name]; name = filepath.Dir(name) {
-			wanted[name] = true
+		for parent := parentOf(name); parent != "."; parent = parentOf(parent) {
+			if _, isKnown := isNamed[parent]; isKnown {
+				break
+			}
+			isNamed[parent] = false
 		}
 	}
 
-	tree := Tree{Real: root, Entries: map[string]Entry{}}
+	tree := Tree{Real: root, Entries: make(map[string]Entry, len(isNamed)+1)}
 	if entry := describe(root); entry.exists() {
 		tree.Entries["."] = entry
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+	for _, name := range slices.Sorted(maps.Keys(isNamed)) {
 		path := join(root, name)
 		if tree.Entries[parentOf(name)].Kind != Directory || slices.Contains(skipped, path) || isGeneratedByDnet(path) {
 			continue
@@ -101,11 +109,20 @@ func (c sumCache) sumFiles(t Tree) {
 
 // listRecordsBelow returns the records of the files at or below a path, by their names relative to it.
 func (l *checksumList) listRecordsBelow(root string) map[string]fileRecord {
+	if l.recordsByRoot != nil {
+		if records, isKnown := l.recordsByRoot.Load(root); isKnown {
+			return records.(map[string]fileRecord)
+		}
+	}
+
 	records := map[string]fileRecord{}
 	for quoted, record := range l.Files {
 		if path, err := strconv.Unquote(quoted); err == nil && Below(path, root) {
 			records[relative(root, path)] = record
 		}
+	}
+	if l.recordsByRoot != nil {
+		l.recordsByRoot.Store(root, records)
 	}
 
 	return records

@@ -72,7 +72,7 @@ func (c sumCache) addChecksums(t Tree, names []string) {
 	known := c.load(t.Real)
 	var unknown []int
 	for i, name := range names {
-		if cached, isCached := known[name]; isCached && cached.State == entries[i].state {
+		if cached, isCached := known[name]; isCached && cached.State == *entries[i].state {
 			entries[i].Sum = cached.Sum
 		} else {
 			unknown = append(unknown, i)
@@ -88,7 +88,7 @@ func (c sumCache) addChecksums(t Tree, names []string) {
 	}
 
 	for i, name := range names {
-		entries[i].state = fileState{} // equal files have equal entries
+		entries[i].state = nil // equal files have equal entries
 		t.Entries[name] = entries[i]
 	}
 }
@@ -133,7 +133,7 @@ func (c sumCache) save(root string, names []string, entries []Entry, began time.
 	var sums []cachedSum
 	for i, entry := range entries {
 		if !entry.Unreadable && entry.state.isSettled(began) {
-			sums = append(sums, cachedSum{Name: names[i], State: entry.state, Sum: entry.Sum})
+			sums = append(sums, cachedSum{Name: names[i], State: *entry.state, Sum: entry.Sum})
 		}
 	}
 

@@ -21,7 +21,7 @@ func TestSumCacheReadsOnlyFilesWithAnotherState(t *testing.T) {
 		if entry.state.Changed == 0 || entry.state.Inode == 0 {
 			t.Fatalf("the file has the state %+v", entry.state)
 		}
-		entry.state = state
+		entry.state = &state
 
 		return cache.sumSource(path, entry).Sum
 	}
@@ -52,6 +52,9 @@ func TestSumCacheReadsOnlyFilesWithAnotherState(t *testing.T) {
 
 func TestFingerprintKeepsItsStoredFormat(t *testing.T) {
 	for _, e := range []Entry{{Kind: File, Mode: os.ModeSetuid | 0o755, UID: 7, GID: defaultID, Sum: "ab"}, {Kind: Link, Sum: "a \"\\\x7fé\xff"}} {
+		if got, want := string(e.appendContent(nil, "é\n")), fmt.Sprintf("%q %s %q", "é\n", e.Kind, e.Sum); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
 		if want := fmt.Sprintf("%s %o %d:%d %+q", e.Kind, uint32(e.Mode), e.UID, e.GID, e.Sum); e.fingerprint() != want {
 			t.Errorf("got %s, want %s", e.fingerprint(), want)
 		}

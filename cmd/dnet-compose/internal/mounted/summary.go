@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"hash/fnv"
 	"io/fs"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -55,22 +55,33 @@ func (r Run) hasSameAttributes(other Run) bool {
 }
 
 // quotedSum is the end of an entry's fingerprint.
-func (e Entry) quotedSum() string { return string(appendQuoted(nil, e.Sum)) }
+func (e Entry) quotedSum() string {
+	return string(appendQuoted(nil, e.Sum, strconv.AppendQuoteToASCII))
+}
 
 // listBuckets returns the names in some of a tree's buckets. Entries of one kind are consecutive, because they tend to share their
 // attributes. The top of the tree is in no bucket, and neither are unreadable entries.
 func (t Tree) listBuckets(count int, includes func(bucket int) bool) []string {
-	var names []string
+	type group struct {
+		kind       Kind
+		executable fs.FileMode
+	}
+
+	byGroup := map[group][]string{}
 	for name, entry := range t.Entries {
 		if name != "." && !entry.Unreadable && includes(bucketOf(name, count)) {
-			names = append(names, name)
+			key := group{entry.Kind, entry.Mode & executableBit}
+			byGroup[key] = append(byGroup[key], name)
 		}
 	}
 
-	slices.SortFunc(names, func(a, b string) int {
-		one, other := t.Entries[a], t.Entries[b]
-		return cmp.Or(cmp.Compare(one.Kind, other.Kind), cmp.Compare(one.Mode&executableBit, other.Mode&executableBit), cmp.Compare(a, b))
-	})
+	names := make([]string, 0, len(t.Entries))
+	for _, key := range slices.SortedFunc(maps.Keys(byGroup), func(a, b group) int {
+		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.executable, b.executable))
+	}) {
+		slices.Sort(byGroup[key])
+		names = append(names, byGroup[key]...)
+	}
 
 	return names
 }
@@ -82,6 +93,14 @@ func bucketOf(name string, count int) int {
 	return int(hash.Sum32() >> 8 % uint32(count))
 }
 
+// appendContent appends the name, kind and checksum of an entry in the format "%q %s %q". Other releases must get the same text.
+func (e Entry) appendContent(text []byte, name string) []byte {
+	text = append(appendQuoted(text, name, strconv.AppendQuote), ' ')
+	text = append(append(text, e.Kind...), ' ')
+
+	return appendQuoted(text, e.Sum, strconv.AppendQuote)
+}
+
 // sumBuckets returns the checksums of the names and contents in a number of buckets.
 func (t Tree) sumBuckets(count int) Checksums {
 	const length = 16 // bytes of SHA-256
@@ -90,7 +109,9 @@ func (t Tree) sumBuckets(count int) Checksums {
 	for _, name := range t.listBuckets(count, func(int) bool { return true }) {
 		entry := t.Entries[name]
 		bucket := bucketOf(name, count)
-		texts[bucket] = fmt.Appendf(texts[bucket], "%q %s %q %d %d\n", name, entry.Kind, entry.Sum, entry.Size, entry.Mode&executableBit)
+		text := append(entry.appendContent(texts[bucket], name), ' ')
+		text = append(strconv.AppendInt(text, entry.Size, 10), ' ')
+		texts[bucket] = append(strconv.AppendUint(text, uint64(entry.Mode&executableBit), 10), '\n')
 	}
 
 	var sums Checksums
@@ -184,12 +205,10 @@ func (r *Report) Expand(project *Report, known map[string]Checksums) error {
 
 // expand adds the entries of the tree's summary, whose names and contents are in another tree.
 func (t *Tree) expand(original Tree, names []string) error {
-	if t.Entries == nil {
-		t.Entries = map[string]Entry{}
-	}
-	if t.Marks == nil {
-		t.Marks = map[string][]Mark{}
-	}
+	entries, marks := make(map[string]Entry, len(original.Entries)), make(map[string][]Mark, len(original.Entries))
+	maps.Copy(entries, t.Entries)
+	maps.Copy(marks, t.Marks)
+	t.Entries, t.Marks = entries, marks
 
 	for _, run := range t.Summary.Runs {
 		if run.Count < 0 || run.Count > len(names) || len(run.Marks) > maxMarks {
