@@ -49,6 +49,9 @@
 // that a checkout removes only versions that it knows, and that it is never refused its own files. It runs in simulation,
 // and on real hosts with sudo.
 //
+// TestGeneratedIgnoredMounts, in simulation only, mounts a build and a development database that Git does not track. No host may
+// get them without the user's consent, and nothing that a container has written may be lost or mixed with the checkout's files.
+//
 // TestGeneratedHolds, on real hosts only, has a client that resolves a name once, and kills the command, the agent or the daemon
 // while new connections wait.
 //

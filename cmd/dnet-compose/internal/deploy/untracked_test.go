@@ -267,17 +267,13 @@ func (s *fakeSite) ReadMount(host, name string) map[string]string {
 // TestGeneratedIgnoredMounts runs stories about a build and a development database in writable mounts that Git ignores.
 func TestGeneratedIgnoredMounts(t *testing.T) {
 	const edits = 8
-	first := kerneltest.Seed(t) % 1e6
 	tally := story.Tally{}
 
-	for i := range countSeeds(3, 200) {
-		seed := first + i
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			withSite(t, func(s *fakeSite) {
-				s.useLaptop("alice")
-				story.RunIgnored(s.t, checkoutSite{s}, seed, edits, tally)
-			})
+	kerneltest.PlayStories(t, listSeeds(3, 20), func(t *testing.T, seed uint64) {
+		withSite(t, func(s *fakeSite) {
+			s.useLaptop("alice")
+			story.RunIgnored(s.t, checkoutSite{s}, seed, edits, tally)
 		})
-	}
+	})
 	t.Log(tally)
 }
