@@ -134,6 +134,9 @@ type EgressVerdict struct {
 	By, Name string
 	// Unlisted is true if the container's allow-list does not allow the traffic.
 	Unlisted bool
+	// ChecksName is true if the connection is allowed only if it also asks for an allowed site, by its TLS server name or HTTP
+	// host.
+	ChecksName bool
 	// Refused is true if the connection is denied with a TCP reset. Other denied traffic is dropped.
 	Refused bool
 }

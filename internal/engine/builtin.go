@@ -82,6 +82,7 @@ func (e opening) setFeatures(ctx context.Context) error {
 		DNS: e.Config.DNS.Unmap(), Log: e.log,
 	})
 	e.Flows = flows.New(flows.Options{Node: e.id, Core: e.core, Log: e.host.PacketLog(), Attach: e.attach, Egress: e.Egress})
+	e.Egress.OnWrongSite(e.Flows.ObserveWrongSite)
 	e.Naming = dns.New(dns.Options{
 		Core: e.core, Host: e.host, Attach: e.attach, Flows: e.Flows, Files: e.paths.Files,
 		Silent: e.Config.Transient || e.portable(), Outside: e.Config.DNS, Sockets: e.Config.Sockets, Log: e.log,

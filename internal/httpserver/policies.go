@@ -93,6 +93,9 @@ func (s *Server) getPolicy(r *request) (any, error) {
 	view.Warnings = append(view.Warnings, s.lagging(r.Context(), n)...)
 	if p.Egress != nil {
 		view.Warnings = append(view.Warnings, s.engine.Egress.DNSProblems(r.Context(), n.ID, p.Name)...)
+		if text := s.engine.Egress.NameCheckWarning(r.Context(), cnm.EgressPolicy{Policy: p, Network: n}); text != "" {
+			view.Warnings = append(view.Warnings, text)
+		}
 	}
 	return view, nil
 }

@@ -4,8 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/nfqueue"
 	"github.com/docker/libnetwork/internal/kernel/nft"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -54,6 +58,42 @@ func (f *firewall) GrantsInUse(ctx context.Context) ([]netstate.Grant, error) {
 		return nil, err
 	}
 	return own.GrantsInUse()
+}
+
+// CanCheckNames implements Firewall. It tests the kernel once.
+func (f *firewall) CanCheckNames(ctx context.Context) error {
+	own, err := f.egressFilter(ctx)
+	if err != nil {
+		return err
+	}
+	return own.CanCheckNames()
+}
+
+// CheckNames implements Firewall. It binds to our netfilter queues.
+func (f *firewall) CheckNames(_ context.Context, check func(netstate.QueuedPacket) netstate.QueueVerdict, failed func(error)) error {
+	enforced, audited := nft.Options{Table: f.table()}.Queues()
+	var reader *nfqueue.Reader
+	if err := f.inside(func() (err error) {
+		reader, err = nfqueue.Open(nfqueue.Queue{Number: enforced}, nfqueue.Queue{Number: audited, FailOpen: true})
+		return err
+	}); err != nil {
+		return err
+	}
+
+	closeReader := sync.OnceFunc(func() { _ = reader.Close() })
+	stop := context.AfterFunc(f.h.ctx, closeReader)
+	f.h.watchers.Go(func() {
+		err := reader.Serve(func(p nfqueue.Packet) nfqueue.Verdict {
+			verdict := check(netstate.QueuedPacket{Packet: p.Payload, FromServer: p.Hook == unix.NF_INET_POST_ROUTING, Audit: p.Queue == audited})
+			return nfqueue.Verdict{Accept: verdict != netstate.QueueDrop, Mark: nft.MarkFor(verdict, p.Mark)}
+		})
+		closeReader()
+		if stop() {
+			failed(err)
+		}
+	})
+
+	return nil
 }
 
 // Hold implements Firewall. It starts or stops dropping traffic from new ports of another program's bridge.

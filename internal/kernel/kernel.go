@@ -76,6 +76,11 @@ type Firewall interface {
 	// GrantsInUse returns the grants (see Grant) whose address a container has sent a packet to within the last
 	// netstate.GrantIdleTime. In each result, Life is the time that remains of that idle period.
 	GrantsInUse(ctx context.Context) ([]netstate.Grant, error)
+	// CanCheckNames returns Unsupported if the kernel cannot apply a [netstate.CheckNames] rule.
+	CanCheckNames(ctx context.Context) error
+	// CheckNames starts a goroutine that passes each packet that such a rule queues to the check callback, until the Host is
+	// closed. If the goroutine ends on an error, it calls the "failed" callback. There can be only one at a time.
+	CheckNames(ctx context.Context, check func(netstate.QueuedPacket) netstate.QueueVerdict, failed func(error)) error
 	// Hold drops traffic from new ports of another program's bridge until their containers are identified. The host has
 	// at most one such hold. A call with a non-nil argument starts or updates the hold, and a call with nil ends it.
 	Hold(ctx context.Context, want *netstate.Hold) error

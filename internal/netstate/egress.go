@@ -43,6 +43,9 @@ const (
 	Internet IntentKind = "internet"
 	// Exclude takes Intent.Prefix out of what an Internet rule with the same Intent.PolicyNumber allows.
 	Exclude IntentKind = "exclude"
+	// CheckNames says that the egress policy that Intent.PolicyNumber identifies leads to checked grants; see [GrantPort]. While
+	// there is such a rule, the start of each TCP connection that only a checked grant allows is queued; see [QueuedPacket].
+	CheckNames IntentKind = "checknames"
 )
 
 // PendingPolicy is the number of a built-in deny-all egress policy, for containers whose labels are not known yet.
@@ -52,7 +55,7 @@ const PendingPolicy = 0xfffd << 16
 // nftables, whichever firewall backend is in use.
 func (i Intent) IsEgress() bool {
 	switch i.Kind {
-	case Egress, Enforce, Audit, Reach, Resolve, Await, Settled, Narrow, Internet, Exclude:
+	case Egress, Enforce, Audit, Reach, Resolve, Await, Settled, Narrow, Internet, Exclude, CheckNames:
 		return true
 	}
 	return false
@@ -130,18 +133,24 @@ type Grant struct {
 	// unchanged. A port stays in the firewall until it is closed, even after the grant has expired.
 	Open, Close []GrantPort
 	// Names are the DNS names that resolved to Address. The firewall stores them in a comment on the set element of
-	// each opened port, and omits the names that do not fit.
+	// each opened port, and replaces the names that do not fit by MoreNames.
 	Names []string
 	// Life is how long, from now, the address stays reachable on all its allowed ports. Zero revokes the grant; the
 	// Close field must then list all of the grant's ports.
 	Life time.Duration
 }
 
+// MoreNames stands in Grant.Names for names that are not listed.
+const MoreNames = "..."
+
 // GrantPort is a destination port that a [Grant] allows. A zero Protocol means all protocols. Port is zero in that case
 // and for ICMP.
 type GrantPort struct {
 	Protocol Protocol
 	Port     uint16
+	// Checked means that a TCP connection must also pass the check of its server name, unless something else allows it. With
+	// all protocols, it also excludes UDP port 443, because the names in QUIC are not checked. It is not valid with ICMP.
+	Checked bool
 }
 
 // Hold asks the firewall to drop traffic from new ports of another program's bridge, until the containers behind them

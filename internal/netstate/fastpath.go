@@ -98,7 +98,7 @@ func (i Intent) Clearance() Clearance {
 		return ClearAll
 	case LocalGateway: // the fast path does not connect a tunnel with the gateway
 		return ClearAll
-	case Share, Permit, PermitPorts, Enforce, Audit, Reach, Settled, Exclude: // these have no effect until a port has a Restrict or Egress rule
+	case Share, Permit, PermitPorts, Enforce, Audit, Reach, Settled, Exclude, CheckNames: // these have no effect until a port has a Restrict or Egress rule
 		return ClearAll
 	case Trace, Count: // these affect only a connection's first packet, which never takes the fast path
 		return ClearAll

@@ -47,6 +47,7 @@ func intents() []netstate.Intent {
 		{Kind: netstate.Audit, PolicyNumber: 7},
 		{Kind: netstate.Reach, Prefix: netip.MustParsePrefix("10.0.0.0/8"), Protocol: netstate.TCP, Port: 80, PortEnd: 90, PolicyNumber: 7},
 		{Kind: netstate.Reach, Target: address("fd00::2"), PolicyNumber: 7},
+		{Kind: netstate.CheckNames, PolicyNumber: 7},
 		{Kind: netstate.Await, Link: "veth1", PolicyNumber: 7},
 		{Kind: netstate.Settled, Target: address("fd00::2"), PolicyNumber: 7},
 		{Kind: netstate.Resolve, Link: "veth1", Source: address("172.18.0.2"), Target: address("172.17.0.1")},

@@ -91,7 +91,7 @@ func (p *intentParser) intent(kind IntentKind) Intent {
 		i.Target = p.address()
 	case Restrict, Share, Permit, PermitPorts:
 		p.restriction(&i)
-	case Egress, Enforce, Audit, Reach, Resolve, Await, Settled, Narrow, Internet, Exclude:
+	case Egress, Enforce, Audit, Reach, Resolve, Await, Settled, Narrow, Internet, Exclude, CheckNames:
 		p.egress(&i)
 	default:
 		p.fail("there is no kind %q", kind)
@@ -121,7 +121,7 @@ func (p *intentParser) localGateway(i *Intent) {
 // restriction parses the fields of a firewall rule that belongs to an ingress or egress policy.
 func (p *intentParser) restriction(i *Intent) {
 	switch i.Kind {
-	case Enforce, Audit:
+	case Enforce, Audit, CheckNames:
 	case Restrict, Egress:
 		i.Link = p.next()
 		p.word("place")

@@ -116,7 +116,7 @@ func TestGrantsSurvive(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "")
 	s.create("shut", "")
-	s.create("names", "", "www.example.org:80")
+	s.create("names", "", "www.example.org:80", "www.example.org:90/udp")
 	build := s.add("build", "build")
 	namespace := build.Namespace()
 	s.resolve(build, "www.example.org", dns.RcodeSuccess)
@@ -126,17 +126,18 @@ func TestGrantsSurvive(t *testing.T) {
 	s.resolve(build, "www.example.org", dns.RcodeSuccess)
 	fixture.Run(t, s.Host, "nft", "flush", "ruleset")
 	fixture.Eventually(t, "the addresses are allowed again", func() bool {
-		return strings.Count(fixture.Run(t, s.Host, "nft", "list", "ruleset"), "www.example.org") == 4
+		return strings.Count(fixture.Run(t, s.Host, "nft", "list", "ruleset"), "www.example.org") == 8
 	})
 	s.want(namespace, remote(), onlyWeb...)
 
 	s.engine.Close()
-	s.want(namespace, remote(), onlyWeb...)
-	s.want(namespace, addresses(other4, other6), try{"tcp", 80, false})
+	s.want(namespace, remote(), try{"udp", 90, true}, try{"tcp", 80, false}) // that port waits for the check of server names
+	s.want(namespace, addresses(other4, other6), try{"udp", 90, false})
 	s.open()
 	fixture.Eventually(t, "the addresses are adopted", func() bool {
 		return s.engine.Egress.Judge(build.Sandbox().ID, 6, netip.AddrPortFrom(remote()[1], 80)).By == "names.ci"
 	})
+	s.want(namespace, remote(), onlyWeb...)
 	s.remove("names")
 	s.want(namespace, remote(), nothing...)
 	s.wantNoDrift()

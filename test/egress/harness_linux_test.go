@@ -118,6 +118,11 @@ func (s *site) zone(q dns.Question) []dns.RR {
 		return []dns.RR{alias(q.Name, "edge.cdn.test.")}
 	case "edge":
 		return []dns.RR{address(q.Name, kerneltest.RemoteIPv4, kerneltest.RemoteIPv6)}
+	case "four", "six": // these have only one IP family
+		if (first == "six") != (q.Qtype == dns.TypeAAAA) {
+			return nil
+		}
+		return []dns.RR{address(q.Name, kerneltest.RemoteIPv4, kerneltest.RemoteIPv6)}
 	case "private":
 		return []dns.RR{address(q.Name, private4, "fd99::1")}
 	}

@@ -40,13 +40,53 @@ func (s *site) wantRefused(from *engine.Container, isRefused bool, to ...netip.A
 }
 
 // addStarting adds a container whose runtime has not reported its labels yet.
-func (s *site) addStarting(name string) *engine.Container {
+func (s *site) addStarting(name string, options ...engine.EndpointOption) *engine.Container {
 	s.Helper()
-	pending := engine.WithEndpointLabel(cnm.LabelRuntimeLabels, cnm.LabelsPending)
-	c := fixture.Must[*engine.Container](s)(s.engine.AddContainer(s.Context(), name, engine.WithNetwork(s.network, pending)))
+	options = append(options, engine.WithEndpointLabel(cnm.LabelRuntimeLabels, cnm.LabelsPending))
+	c := fixture.Must[*engine.Container](s)(s.engine.AddContainer(s.Context(), name, engine.WithNetwork(s.network, options...)))
 	kerneltest.Serve(s, c.Namespace(), name, 80)
 
 	return c
+}
+
+// A connection that begins while its server is replaced waits, and reaches the successor.
+func TestConfinedClientOutlastsAReplacement(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "")
+	fixture.Run(t, s.Host, "sysctl", "-qe", "net.bridge.bridge-nf-call-iptables=1", "net.bridge.bridge-nf-call-ip6tables=1")
+	s.create("db", "app=build", "app=db:80")
+	build, old := s.add("build", "build"), s.add("old", "db")
+	to := old.Addresses()
+	same := []engine.EndpointOption{engine.WithAddress(to[0].String()), engine.WithAddress(to[1].String()), engine.WithMAC(old.Endpoints()[0].MAC.String())}
+	s.want(build.Namespace(), to, try{"tcp", 80, true})
+
+	// Under a hold, the host answers for the address while no container has it.
+	for _, address := range to {
+		fixture.Run(t, build.Namespace(), "ip", "neigh", "replace", address.String(), "lladdr", old.Endpoints()[0].MAC.String(), "dev", "eth0")
+	}
+	fixture.OK(t, old.Delete(t.Context()))
+	s.wantRefused(build, false, to...)
+
+	answers := make(chan string)
+	for _, address := range to {
+		go func() {
+			answer, err := kerneltest.Ask(build.Namespace(), "tcp", netip.AddrPortFrom(address, 80).String(), 2*kerneltest.Limit)
+			answers <- fmt.Sprint(answer, err)
+		}()
+	}
+
+	successor := s.addStarting("successor", same...)
+	s.wantRefused(build, false, to...)
+	fixture.OK(t, s.engine.EditContainer(t.Context(), successor.Sandbox(), func(_ *cnm.Sandbox, members []*cnm.Endpoint) {
+		members[0].Labels = map[string]string{"app": "db"}
+	}))
+
+	for range to {
+		if answer := <-answers; !strings.HasPrefix(answer, "successor") {
+			t.Errorf("the client gets %s", answer)
+		}
+	}
+	s.wantNoDrift()
 }
 
 func TestDeniedAtOnce(t *testing.T) {

@@ -97,7 +97,12 @@ func (s *server) streams(listener net.Listener) {
 			defer func() { _ = conn.Close(); open.Delete(conn) }()
 			_ = conn.SetDeadline(time.Now().Add(cmp.Or(s.lab.lifetime, 2*(lostAfter+kerneltest.Limit))))
 			head := make([]byte, ticketSize)
-			if _, err := io.ReadFull(conn, head); err == nil {
+			_, err := io.ReadFull(conn, head)
+			if string(head) == siteHeader[:ticketSize] {
+				_, _ = io.CopyN(io.Discard, conn, int64(len(siteHeader)-ticketSize))
+				_, err = io.ReadFull(conn, head)
+			}
+			if err == nil {
 				s.lab.arrived(binary.BigEndian.Uint32(head), s.name)
 				_, _ = conn.Write(head)
 				_, _ = io.Copy(conn, conn)

@@ -55,6 +55,9 @@ func (l *lab) route(p model.Probe) route {
 	return r
 }
 
+// siteHeader precedes a message to model.OutsideName, since an egress policy allows only that site at the name's address.
+const siteHeader = "PUT / HTTP/1.1\r\nHost: " + model.OutsideName + "\r\n\r\n"
+
 // dial gives each UDP socket a port that the lab has not used: conntrack would take it for an earlier flow.
 func (l *lab) dial(r route, limit time.Duration) (conn net.Conn, err error) {
 	if !r.to.IsValid() {
@@ -68,6 +71,9 @@ func (l *lab) dial(r route, limit time.Duration) (conn net.Conn, err error) {
 		conn, err = dialer.Dial(r.Protocol(), r.to.String())
 		return err
 	})
+	if err == nil && r.Path == model.Named && !r.UDP && r.to.Port() == 80 {
+		_, _ = io.WriteString(conn, siteHeader) // the next write reports a failure
+	}
 	return conn, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // checkEgress reports whether the sender's egress policies let the packet out. If any policy applies to the sender, it
@@ -32,6 +33,7 @@ func (pc policyCheck) checkEgress() bool {
 		what := fmt.Sprintf("its egress policies allow the packet, because it has resolved %q to that address",
 			verdict.Name)
 		pc.trace.addStep(where, what, rule, pass)
+		pc.noteNameCheck(verdict, verdict.Name)
 	case verdict.Allowed && verdict.By != "":
 		pc.trace.addStep(where, "its egress policies allow the packet", rule, pass)
 	case verdict.Allowed: // although no policy names the destination
@@ -93,6 +95,28 @@ func (pc policyCheck) hasNeighbourNamed(networks []*cnm.Network, name string) bo
 	return false
 }
 
+// noteNameCheck says what becomes of a TCP connection that a DNS name allows, if its client asks for another site.
+func (pc policyCheck) noteNameCheck(verdict cnm.EgressVerdict, name string) {
+	if pc.packet.protocol != netstate.TCP {
+		return
+	}
+
+	fate, other := "reset", "another site"
+	if verdict.Audit {
+		fate = "logged"
+	}
+	if cnm.IsWebPort(pc.packet.port) {
+		other = "another site or none, as in a URL with an address"
+	}
+
+	what := fmt.Sprintf("its TLS server name or HTTP host is checked: %q passes, and the connection is %s if it names %s", name, fate, other)
+	gateway := pc.UncheckedGateway(pc.packet.container.ID, pc.packet.destination.Is6())
+	if !verdict.ChecksName || gateway.IsValid() {
+		what = "no server name is checked on this connection, so it can reach every site at that address and port"
+	}
+	pc.trace.note(pc.packet.describeSender(), what)
+}
+
 // hasEgressPolicy reports whether egress policies restrict a container.
 func hasEgressPolicy(v *cnm.View, sb *cnm.Sandbox) bool { return cnm.EgressOf(v, sb).Selected() }
 
@@ -121,6 +145,7 @@ func (pc policyCheck) checkEgressForName(name string) bool {
 		pc.trace.addStep(pc.packet.describeSender(),
 			fmt.Sprintf("its egress policies allow %s at the public addresses of %q", pc.packet.portText(), name),
 			nameEgressRule(verdict.By), pass)
+		pc.noteNameCheck(verdict, name)
 	default:
 		pc.trace.note(pc.packet.describeSender(),
 			fmt.Sprintf("its egress policies let %q resolve, but open no %s for it: only a rule for the address would",

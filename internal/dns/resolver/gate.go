@@ -48,6 +48,9 @@ type Verdict struct {
 	// Bare is true if the query must be forwarded without extra records and EDNS options, which a client could use to
 	// smuggle data out.
 	Bare bool
+	// NoServiceBinding is true if a query for HTTPS or SVCB records gets an answer without data. Such records enable Encrypted
+	// Client Hello, which hides the name that the client connects to.
+	NoServiceBinding bool
 	// Undecided is non-nil if the Gate cannot decide yet. The server then holds the query until the channel is closed,
 	// and calls Gate.Ask again.
 	Undecided <-chan struct{}
@@ -128,10 +131,10 @@ func (s *Server) gated(out []byte, q *query, upstreams []Upstream, stream bool) 
 // answer to send to the client.
 func (s *Server) admitted(q *query, v Verdict, usual []Upstream) ([]Upstream, *answer) {
 	if v.Refused {
-		a := failure(q, &reason{code: dns.ExtendedErrorCodeBlocked, text: whyRefused})
-		a.rcode = dns.RcodeNameError
-		setFlags(a.wire, flags(a.wire)&^rcodeMask|dns.RcodeNameError)
-		return nil, a
+		return nil, blocked(q, dns.RcodeNameError, whyRefused)
+	}
+	if v.NoServiceBinding && (q.kind == dns.TypeHTTPS || q.kind == dns.TypeSVCB) {
+		return nil, blocked(q, dns.RcodeSuccess, "an egress policy checks server names, and so withholds records of this type")
 	}
 	if v.Bare {
 		q.raw = nil
@@ -147,11 +150,21 @@ func (s *Server) admitted(q *query, v Verdict, usual []Upstream) ([]Upstream, *a
 	return usual, nil
 }
 
+// blocked returns an answer without records to a query that a Gate does not let through.
+func blocked(q *query, rcode int, why string) *answer {
+	a := failure(q, &reason{code: dns.ExtendedErrorCodeBlocked, text: why})
+	a.rcode = rcode
+	setFlags(a.wire, flags(a.wire)&^rcodeMask|uint16(rcode))
+	return a
+}
+
 // failedFor counts a query that was refused or failed without being forwarded.
 func (s *Server) failedFor(a *answer) {
-	if a.rcode == dns.RcodeNameError {
+	switch a.rcode {
+	case dns.RcodeSuccess: // the name is allowed, and nothing has failed
+	case dns.RcodeNameError:
 		s.refused.Add(1)
-	} else {
+	default:
 		s.failed.Add(1)
 	}
 }

@@ -144,6 +144,12 @@ func (fakeFirewall) Track(context.Context, string, []netip.Addr, func(netip.Addr
 	return nil
 }
 
+// CanCheckNames succeeds, and CheckNames never calls its callbacks.
+func (fakeFirewall) CanCheckNames(context.Context) error { return nil }
+func (fakeFirewall) CheckNames(context.Context, func(netstate.QueuedPacket) netstate.QueueVerdict, func(error)) error {
+	return nil
+}
+
 func (p fakePorts) DialChecked(ctx context.Context, network, address string) (net.Conn, error) {
 	return p.Dial(ctx, network, address)
 }

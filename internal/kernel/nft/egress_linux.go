@@ -26,22 +26,24 @@ const egressSuffix = "-egress"
 // comments, "port" means a bridge port unless stated otherwise, and "grant" means an address that a DNS answer has
 // allowed.
 const (
-	setConfined  = "confined"     // maps a bridge port to the number of its first policy
-	setPlaced    = "placed"       // the keys of setConfined, because Linux 6.1 cannot test whether a map has a key
-	setTags      = "tags"         // policy numbers
-	setRetired   = "retired"      // policies that were removed recently
-	setAudited   = "audited"      // audit-only policies
-	setResolvers = "resolvers"    // a bridge port, its container's address, and a DNS server that the container may query
-	setSubnets   = "subnets"      // a policy, and the subnets and L4 ports that it allows; one set per protocol
-	setPeers     = "peers"        // like setSubnets, for single containers
-	setGranted   = "granted"      // destinations allowed by DNS answers: bridge port, address, protocol and L4 port
-	setPinged    = "granted-icmp" // like setGranted, for ICMP: bridge port, address and protocol
-	setOpened    = "granted-all"  // like setGranted, for all protocols: bridge port and address
-	setAnswered  = "answered"     // a bridge port and an address from a DNS answer; expires when the grant's lifetime ends
-	setUsed      = "used"         // a bridge port and a DNS-allowed address that is in use; each packet renews the timeout
-	setHeard     = "heard"        // inbound flows: bridge port, remote address, protocol, remote and local L4 port
-	setHeardBare = "heardbare"    // like setHeard, for protocols without L4 ports
-	setHearing   = "hearing"      // limits, per bridge port, the rate at which new inbound flows are recorded
+	setConfined   = "confined"     // maps a bridge port to the number of its first policy
+	setPlaced     = "placed"       // the keys of setConfined, because Linux 6.1 cannot test whether a map has a key
+	setTags       = "tags"         // policy numbers
+	setRetired    = "retired"      // policies that were removed recently
+	setAudited    = "audited"      // audit-only policies
+	setResolvers  = "resolvers"    // a bridge port, its container's address, and a DNS server that the container may query
+	setSubnets    = "subnets"      // a policy, and the subnets and L4 ports that it allows; one set per protocol
+	setPeers      = "peers"        // like setSubnets, for single containers
+	setGranted    = "granted"      // destinations allowed by DNS answers: bridge port, address, protocol and L4 port
+	setPinged     = "granted-icmp" // like setGranted, for ICMP: bridge port, address and protocol
+	setOpened     = "granted-all"  // like setGranted, for all protocols: bridge port and address
+	setChecked    = "checked"      // like setGranted, for connections whose server name is checked
+	setAllChecked = "checked-all"  // like setOpened, for those
+	setAnswered   = "answered"     // a bridge port and an address from a DNS answer; expires when the grant's lifetime ends
+	setUsed       = "used"         // a bridge port and a DNS-allowed address that is in use; each packet renews the timeout
+	setHeard      = "heard"        // inbound flows: bridge port, remote address, protocol, remote and local L4 port
+	setHeardBare  = "heardbare"    // like setHeard, for protocols without L4 ports
+	setHearing    = "hearing"      // limits, per bridge port, the rate at which new inbound flows are recorded
 	// routedSuffix is appended to set names in the inet egress table. It keeps them distinct from the names of the
 	// corresponding sets in the bridge egress table.
 	routedSuffix = "-routed"
@@ -55,6 +57,8 @@ const (
 	chainPlaces  = "places"
 	chainGranted = "granted"
 	chainByName  = "byname"
+	chainChecked = "checked"
+	chainBySite  = "bysite"
 	chainReports = "reports"
 	chainTagged  = "tagged"
 	chainReplies = "replies"
@@ -116,6 +120,8 @@ func egressShapes() []setShape {
 			setShape{name: setGranted + f.suffix, key: types(name, address, proto, port), learned: maxGrants},
 			setShape{name: setPinged + f.suffix, key: types(name, address, proto), learned: maxGrants},
 			setShape{name: setOpened + f.suffix, key: types(name, address), learned: maxGrants},
+			setShape{name: setChecked + f.suffix, key: types(name, address, proto, port), learned: maxGrants},
+			setShape{name: setAllChecked + f.suffix, key: types(name, address), learned: maxGrants},
 			setShape{name: setAnswered + f.suffix, key: types(name, address), learned: maxGrants},
 			setShape{name: setUsed + f.suffix, key: types(name, address), learned: maxGrants},
 			setShape{name: setHeard + f.suffix, key: types(name, address, proto, port, port), learned: maxFlows},
@@ -135,11 +141,15 @@ func egressShapes() []setShape {
 
 // egressFrames returns the layout of the bridge-family egress table.
 func (o Options) egressFrames() layout {
-	refused := static("drop a denied SYN that has not passed the inet table", priorityIs(refusePriority), drop())
+	bridged := append(forwardedReports(),
+		static("drop a denied SYN that has not passed the inet table", priorityIs(refusePriority), drop()),
+		static("accept by address: without br_netfilter, no server name can be checked", priorityIs(checkPriority), pass()),
+		static("accept under an audit-only policy", priorityIs(auditPriority), pass()))
 	l := layout{
 		table: &nftables.Table{Name: o.Table + egressSuffix, Family: nftables.TableFamilyBridge}, only: netstate.Intent.IsEgress, shapes: egressShapes(),
 		chains: slices.Concat(policyChains(), []chain{
-			byName(), granted(), allowed(), reports(), sends(), replies(), tagged("", append(forwardedReports(), refused)...), hearsPorts(), hears(),
+			byName(), granted(chainGranted, chainByName), bySite(), granted(chainChecked, chainBySite), allowed(),
+			reports(), sends(), replies(), tagged("", bridged...), hearsPorts(), hears(),
 			base("prerouting", nftables.ChainHookPrerouting, priorityOffset(bridgeFilter(), 2), nftables.ChainTypeFilter,
 				static("tag and check frames from containers with egress policies", tag(), goTo(chainSends))),
 			// Run before the receiver's inbound policies, which also use the packet priority.
@@ -169,9 +179,11 @@ func (o Options) egressPackets() layout {
 			}},
 			tagged(routedSuffix, append(routedRefusal(),
 				static("an allow-list's internet excludes the host's own addresses", priorityIs(internetPriority), toHost(), goTo(chainReplies)),
-				static("an allowed DNS name gives no access to the host's own addresses", priorityIs(namePriority), toHost(), goTo(chainReplies)))...),
+				static("an allowed DNS name gives no access to the host's own addresses", priorityIs(namePriority), toHost(), goTo(chainReplies)),
+				static("nor does a name whose connections are checked", priorityIs(checkPriority), toHost(), goTo(chainReplies)))...),
 			base("prerouting", nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityConntrack, 1), nftables.ChainTypeFilter,
 				static("accept tagged packets of established connections early", hasPriority(), answers(), isTag(routedSuffix), pass()),
+				static("leave established connections to the check of server names", priorityIs(checkPriority), answers(), accept()),
 				static("check packets that no egress policy has allowed", hasPriority(), goTo(chainTagged)),
 				static("drop link-local frames, which bypass the bridge table", toLink, meta(expr.MetaKeyIIFNAME, register1), inSet(setConfined+routedSuffix), drop())),
 		},
@@ -269,47 +281,15 @@ func allowed() chain {
 		c.rules = append(c.rules,
 			static("match an allowed port of a resolved name", is, portless, destinationPort(behind+1), inSet(setGranted+f.suffix), jump(chainGranted)),
 			static("match a resolved name with all ports allowed", is, link, f.address(f.destination, behindName), inSet(setOpened+f.suffix), jump(chainGranted)),
-			static("match a ping to a resolved name", is, portless, inSet(setPinged+f.suffix), jump(chainGranted)))
+			static("match a ping to a resolved name", is, portless, inSet(setPinged+f.suffix), jump(chainGranted)),
+			static("match a checked port of a resolved name", is, portless, destinationPort(behind+1), inSet(setChecked+f.suffix), jump(chainChecked)),
+			static("match a resolved name with all ports checked", is, link, f.address(f.destination, behindName), inSet(setAllChecked+f.suffix), jump(chainChecked)))
 		for _, protocol := range []byte{unix.IPPROTO_UDP, unix.IPPROTO_TCP} {
 			c.rules = append(c.rules, static("accept queries to dnet's DNS server", is, isProtocol(protocol), destinationPort(register1), equals(port(portDNS)...),
 				link, f.address(f.source, behindName), f.address(f.destination, behind), inSet(setResolvers+f.suffix), pass()))
 		}
 	}
 	c.rules = append(c.rules, static("check the destination against the container's policies", goTo(chainPlaces)))
-	return c
-}
-
-// granted returns the chain that checks frames to an address that appeared in an allowed DNS answer. A frame is allowed
-// if the address was resolved recently or is still in use. Any other frame returns to the calling chain.
-func granted() chain {
-	c := chain{name: chainGranted}
-	for _, f := range families() {
-		c.rules = append(c.rules,
-			static("allow a resolved address that is still in use", f.grantAddress(), inSet(setUsed+f.suffix), goTo(chainByName)),
-			static("allow an address that was resolved recently", f.grantAddress(), inSet(setAnswered+f.suffix), goTo(chainByName)))
-	}
-	return c
-}
-
-// grantAddress matches packets of this IP family, and loads a key for the sets of DNS-allowed addresses. The key
-// consists of the input bridge port's name and the destination address.
-func (f family) grantAddress() match {
-	return all(etherType(f.etherType()), meta(expr.MetaKeyIIFNAME, register1), f.address(f.destination, behindName))
-}
-
-// byName returns the chain that accepts frames to an address that a DNS answer has allowed. Such an address may since
-// have become one of the host's own, which the bridge table cannot detect. The chain therefore tags new connections
-// with namePriority, and the inet table drops tagged packets that are addressed to the host.
-func byName() chain {
-	c := chain{name: chainByName}
-	for _, f := range families() {
-		c.rules = append(c.rules, static("refresh the address's idle timeout", f.grantAddress(), updateSet(setUsed+f.suffix, netstate.GrantIdleTime)))
-	}
-	c.rules = append(c.rules,
-		static("accept TCP segments other than a SYN", midStream(), pass()),
-		static("accept under an audit-only policy", isAudited(""), pass()),
-		static("accept if a policy also allows the address itself", jump(chainPlaces)),
-		static("tag as allowed only by a DNS name", setPriority(namePriority), accept()))
 	return c
 }
 
@@ -441,6 +421,8 @@ func egressElements(i netstate.Intent) (out []element) {
 		}
 	case netstate.Narrow, netstate.Internet, netstate.Exclude:
 		return listElements(i, suffix)
+	case netstate.CheckNames:
+		add(setNamePolicies, number, nil)
 	case netstate.Await:
 		add(setAwaiting, linkName(i.Link), number)
 	case netstate.Settled:

@@ -110,10 +110,16 @@ func (f *Filter) sendGrants(grants []netstate.Grant) error {
 	return errors.Join(err, f.conn.Flush())
 }
 
-// namesComment returns as many of the DNS names as fit into an element's comment, separated by spaces.
+// namesComment returns as many of the DNS names as fit into an element's comment, separated by spaces. If some do
+// not fit, the comment has netstate.MoreNames too.
 func namesComment(names []string) (comment string) {
+	if all := strings.Join(names, " "); loadable(all) {
+		return all
+	}
+
+	comment = netstate.MoreNames
 	for _, name := range names {
-		if longer := strings.TrimPrefix(comment+" "+name, " "); loadable(longer) {
+		if longer := comment + " " + name; name != netstate.MoreNames && loadable(longer) {
 			comment = longer
 		}
 	}
@@ -123,19 +129,28 @@ func namesComment(names []string) (comment string) {
 // grantKey returns the set name and element key for a destination port that a DNS answer has allowed. The "address"
 // parameter is the start of the key: the encoded name of the bridge port, followed by the destination IP address.
 func (f family) grantKey(address []byte, p netstate.GrantPort) (set string, key []byte) {
-	switch p.Protocol {
-	case 0:
+	switch {
+	case p.Protocol == 0 && p.Checked:
+		return setAllChecked + f.suffix, address
+	case p.Protocol == 0:
 		return setOpened + f.suffix, address
-	case netstate.ICMP:
+	case p.Protocol == netstate.ICMP:
 		return setPinged + f.suffix, join(address, []byte{f.ping})
+	case p.Checked:
+		return setChecked + f.suffix, join(address, number(p.Protocol), port(p.Port))
 	}
 	return setGranted + f.suffix, join(address, number(p.Protocol), port(p.Port))
+}
+
+// grantSets returns the names of the sets that hold grants, without the suffix of the IP family.
+func grantSets() []string {
+	return []string{setGranted, setPinged, setOpened, setChecked, setAllChecked, setAnswered, setUsed}
 }
 
 // Granted returns all addresses that DNS answers have allowed, with their remaining lifetimes. One that has expired but
 // has not been revoked has a lifetime of zero.
 func (f *Filter) Granted() ([]netstate.Grant, error) {
-	return f.readOnNewSocket(setGranted, setPinged, setOpened, setAnswered, setUsed)
+	return f.readOnNewSocket(grantSets()...)
 }
 
 // GrantsInUse returns the grants (addresses allowed by DNS answers) that carried a packet within the last
@@ -195,12 +210,12 @@ func mergeElement(g *netstate.Grant, set string, e nftables.SetElement, rest []b
 		}
 	}
 	switch set {
-	case setGranted:
-		g.Open = append(g.Open, netstate.GrantPort{Protocol: netstate.Protocol(rest[0]), Port: binary.BigEndian.Uint16(rest[4:])})
+	case setGranted, setChecked:
+		g.Open = append(g.Open, netstate.GrantPort{Protocol: netstate.Protocol(rest[0]), Port: binary.BigEndian.Uint16(rest[4:]), Checked: set == setChecked})
 	case setPinged:
 		g.Open = append(g.Open, netstate.GrantPort{Protocol: netstate.ICMP})
-	case setOpened:
-		g.Open = append(g.Open, netstate.GrantPort{})
+	case setOpened, setAllChecked:
+		g.Open = append(g.Open, netstate.GrantPort{Checked: set == setAllChecked})
 	}
 }
 
@@ -210,7 +225,7 @@ func (f *Filter) keepingGrants(rebuild func() error) error {
 	if f.sets[setConfined] == nil {
 		return rebuild()
 	}
-	grants, readErr := f.readGrants(f.socket, setGranted, setPinged, setOpened, setAnswered, setUsed)
+	grants, readErr := f.readGrants(f.socket, grantSets()...)
 	if err := rebuild(); err != nil || len(grants) == 0 {
 		return cmp.Or(err, readErr)
 	}

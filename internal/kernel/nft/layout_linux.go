@@ -44,7 +44,7 @@ func (o Options) layouts() []layout {
 		out = append(out, layout{table: &nftables.Table{Name: o.Table, Family: tableFamily}, shapes: shapes(), chains: o.chains()})
 	}
 	if o.Tables != FilterTable {
-		out = append(out, o.replies(), o.senders(), o.localGateways(), o.restrictions(), o.published(), o.egressFrames(), o.egressPackets())
+		out = append(out, o.replies(), o.senders(), o.localGateways(), o.restrictions(), o.published(), o.egressFrames(), o.egressPackets(), o.serverNames())
 	}
 	if o.Tables == GuardTables {
 		out[0].addCopies(o)
@@ -102,6 +102,10 @@ func describe(to io.Writer, e expr.Any) {
 		own := *d
 		own.Exprs = nil
 		e = &own
+	}
+	if t, is := e.(*expr.Target); is { // so would its parameters
+		_, _ = fmt.Fprintf(to, "%s %d %v;", t.Name, t.Rev, t.Info)
+		return
 	}
 	_, _ = fmt.Fprintf(to, "%T %+v;", e, e)
 }

@@ -46,6 +46,10 @@ const (
 	// See [Filter.probeFor].
 	hasBridgeReject
 	hasInetReject
+	// hasQueue is set if the kernel has the queue statement, and hasQueueTarget if it has only the NFQUEUE target. See
+	// [Filter.probeQueue].
+	hasQueue
+	hasQueueTarget
 
 	// needsOfHost are the conditions that depend on the host's routing and bridge ports, and not just on our firewall rules.
 	needsOfHost = needReplyRouting | needLinkCheck

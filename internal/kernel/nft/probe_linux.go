@@ -23,6 +23,12 @@ func (f *Filter) probeFor(entries []entry) error {
 		return nil
 	}
 
+	if slices.ContainsFunc(entries, func(e entry) bool { return checksNames(e.intent) }) {
+		if err := f.probeQueue(); err != nil {
+			return err
+		}
+	}
+
 	reset := static("test", isProtocol(unix.IPPROTO_TCP), resetTCP())
 	if err := f.probe(hasBridgeReject, nftables.TableFamilyBridge, reset); err != nil || f.offers.found&hasBridgeReject != 0 {
 		return err

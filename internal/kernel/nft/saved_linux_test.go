@@ -51,8 +51,8 @@ func everyFeature(t *testing.T, options nft.Options) *scratch {
 	)), func(i netstate.Intent) bool { return i.Link == "veth1" })...))
 	for _, address := range []netip.Addr{netip.MustParseAddr("192.0.2.2"), netip.MustParseAddr(longAddress)} {
 		b.ok(b.filter.Grant([]netstate.Grant{
-			{Link: "veth7", Address: address, Open: []netstate.GrantPort{{}, {Protocol: netstate.ICMP}}, Names: []string{strings.Repeat("long.", 40) + "org"}, Life: time.Hour},
-			{Link: "veth8", Address: address, Open: []netstate.GrantPort{{Protocol: netstate.TCP, Port: 443}}, Names: []string{"example.org", `a\"b.example.org`, "example.net"}, Life: time.Hour},
+			{Link: "veth7", Address: address, Open: []netstate.GrantPort{{}, {Checked: true}, {Protocol: netstate.ICMP}}, Names: []string{strings.Repeat("long.", 40) + "org"}, Life: time.Hour},
+			{Link: "veth8", Address: address, Open: []netstate.GrantPort{{Protocol: netstate.TCP, Port: 443}, {Protocol: netstate.TCP, Port: 80, Checked: true}}, Names: []string{"example.org", `a\"b.example.org`, "example.net"}, Life: time.Hour},
 		}))
 	}
 	m := &mesh{hosts: []*scratch{nil, b.scratch, nil}}
@@ -143,4 +143,26 @@ func sendProtocol(addresses ...string) error {
 		}
 	}
 	return nil
+}
+
+// The nft program cannot load the NFQUEUE target, which only a kernel without the queue statement gets.
+func TestSavedRulesForServerNamesLoad(t *testing.T) {
+	running := newScratch(t, nft.Options{})
+	running.apply(changes(netstate.Add, "network/1", parse(t, "enforce by 00000001", "checknames by 00000001")...))
+	withoutTarget := func(s *scratch) string {
+		return regexp.MustCompile(`(?m)^.*NFQUEUE target"\n`).ReplaceAllString(s.run("sh", "-c", "nft list ruleset 2>/dev/null"), "")
+	}
+	saved, file := withoutTarget(running), filepath.Join(t.TempDir(), "nftables.conf")
+	running.ok(os.WriteFile(file, []byte(saved), 0o600))
+
+	booted := newScratch(t, nft.Options{})
+	booted.run("nft", "-f", file)
+	if diff := cmp.Diff(saved, withoutTarget(booted)); diff != "" || !strings.Contains(saved, "ct label") {
+		t.Errorf("the rules have changed (-saved +loaded):\n%s", diff)
+	}
+}
+
+func TestSavedRulesForServerNamesLoadInTheGuest(t *testing.T) {
+	kerneltest.NeedGuest(t)
+	TestSavedRulesForServerNamesLoad(t)
 }

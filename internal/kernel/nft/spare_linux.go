@@ -10,7 +10,7 @@ import (
 
 // The egress tables and the trace table exist only while they have rules, and creating them takes ten times as long as
 // starting a container. A program that runs one confined job after another would pay that for each. So once a container has
-// brought its own policy, the Filter keeps the tables by two spare rules, which match no packet. It hides them from Observe,
+// brought its own policy, the Filter keeps the tables by spare rules, which match no packet. It hides them from Observe,
 // and removes them with the last other rule, or at Close. After a crash, the next repair removes them.
 
 const (
@@ -20,7 +20,7 @@ const (
 )
 
 func changeSpare(verb netstate.Verb, kind netstate.IntentKind) netstate.Change {
-	intent := netstate.Intent{Kind: netstate.Enforce, PolicyNumber: netstate.PendingPolicy}
+	intent := netstate.Intent{Kind: kind, PolicyNumber: netstate.PendingPolicy}
 	if kind == netstate.Trace {
 		intent = netstate.Intent{Kind: netstate.Trace, Link: spareLink}
 	}
@@ -28,7 +28,9 @@ func changeSpare(verb netstate.Verb, kind netstate.IntentKind) netstate.Change {
 }
 
 func removeSpares() netstate.Changes {
-	return netstate.Changes{changeSpare(netstate.Remove, netstate.Enforce), changeSpare(netstate.Remove, netstate.Trace)}
+	return netstate.Changes{
+		changeSpare(netstate.Remove, netstate.Enforce), changeSpare(netstate.Remove, netstate.CheckNames), changeSpare(netstate.Remove, netstate.Trace),
+	}
 }
 
 // withSpares returns the changes together with those of the spare rules. The caller holds f.mu.
@@ -39,6 +41,9 @@ func (f *Filter) withSpares(changes netstate.Changes) netstate.Changes {
 	if slices.ContainsFunc(changes, addsOwnPolicy) && !f.options.Transient {
 		f.hasSpares = true
 		changes = append(slices.Clip(changes), changeSpare(netstate.Add, netstate.Enforce))
+		if slices.ContainsFunc(changes, func(c netstate.Change) bool { return checksNames(c.Object.(netstate.Intent)) }) {
+			changes = append(changes, changeSpare(netstate.Add, netstate.CheckNames))
+		}
 		if slices.ContainsFunc(changes, isTrace) {
 			changes = append(changes, changeSpare(netstate.Add, netstate.Trace))
 		}
@@ -54,7 +59,7 @@ func (f *Filter) withSpares(changes netstate.Changes) netstate.Changes {
 
 func (f *Filter) leavesOnlySpares(changes netstate.Changes) bool {
 	left := len(f.present)
-	for _, c := range changes {
+	for _, c := range slices.Concat(changes, removeSpares()) {
 		if c.Verb == netstate.Add {
 			return false
 		}
@@ -62,7 +67,7 @@ func (f *Filter) leavesOnlySpares(changes netstate.Changes) bool {
 			left--
 		}
 	}
-	return left <= 1
+	return left <= 0
 }
 
 // dropSpares removes the spare rules, if the Filter has added them.

@@ -80,6 +80,12 @@ func (s *Socket) Receive(buffer []byte) (int, error) {
 	return n, err
 }
 
+// Peek is like Receive, but leaves the datagram in the socket, and returns no more than the buffer's length.
+func (s *Socket) Peek(buffer []byte) (int, error) {
+	n, _, err := unix.Recvfrom(s.fd, buffer, unix.MSG_PEEK)
+	return n, err
+}
+
 // Close closes the socket.
 func (s *Socket) Close() error { return unix.Close(s.fd) }
 

@@ -20,6 +20,12 @@ func (firewall) Grant(context.Context, []netstate.Grant) error         { return 
 func (firewall) Granted(context.Context) ([]netstate.Grant, error)     { return nil, nil }
 func (firewall) GrantsInUse(context.Context) ([]netstate.Grant, error) { return nil, nil }
 
+func (firewall) CanCheckNames(context.Context) error { return noFirewall() }
+
+func (firewall) CheckNames(context.Context, func(netstate.QueuedPacket) netstate.QueueVerdict, func(error)) error {
+	return noFirewall()
+}
+
 func (firewall) Hold(_ context.Context, want *netstate.Hold) error {
 	if want == nil {
 		return nil

@@ -26,7 +26,7 @@ func wanted() []string {
 		"sch_tbf", "sch_netem", "sch_ingress", "cls_u32", "act_mirred", "nf_tables", "nft_chain_nat", "xfrm_user",
 		// The kernel would load these itself, but it replays a whole nftables transaction for each.
 		"nft_ct", "nft_nat", "nft_masq", "nft_limit", "nft_log", "nfnetlink_log", "nft_fib_inet", "nft_reject_inet", "nft_meta_bridge",
-		"nft_reject_bridge",
+		"nft_reject_bridge", "nft_queue",
 	}
 }
 

@@ -54,6 +54,8 @@ type container struct {
 	// links are the container's bridge ports, on which the firewall allows the addresses from DNS answers.
 	links  []string
 	grants map[netip.Addr]grant
+	// addresses are the container's own; see claimAddresses. Only the writing lock guards them.
+	addresses []netip.Addr
 	// size is the total number of address and port pairs that DNS answers currently allow for the container.
 	size int
 	// aliases maps CNAME targets, which some clients query themselves, to the allowed names that led to them.
@@ -180,6 +182,7 @@ func (c *container) renewed(r *rules, fresh map[netip.Addr]holders) (next map[ne
 			}
 		}
 		is := r.grantOf(address, all)
+		is.hasForgotten = was.hasForgotten || len(all) == maxHolders
 		if !moved && slices.Equal(all, was.holders) && slices.Equal(is.ports, was.ports) {
 			continue
 		}

@@ -43,6 +43,11 @@ func (c *container) commit(ctx context.Context, r *rules, next map[netip.Addr]gr
 			}
 		}
 	}
+	if slices.ContainsFunc(changes, func(g netstate.Grant) bool { return slices.ContainsFunc(g.Open, isChecked) }) {
+		if err := c.f.serveQueue(ctx); err != nil {
+			return err
+		}
+	}
 	if len(changes) > 0 {
 		if err := c.f.Firewall.Grant(ctx, changes); err != nil {
 			return err
@@ -59,8 +64,8 @@ func (g grant) after(was grant, rewrite bool, now time.Time) (out netstate.Grant
 	if len(g.ports) == 0 {
 		return out, false
 	}
-	out = netstate.Grant{Close: was.lacking(g), Names: g.holders.trusted(), Life: max(g.until.Sub(now), 0) + slack}
-	sameNames := slices.Equal(slices.Sorted(slices.Values(out.Names)), slices.Sorted(slices.Values(was.holders.trusted())))
+	out = netstate.Grant{Close: was.lacking(g), Names: g.storedNames(), Life: max(g.until.Sub(now), 0) + slack}
+	sameNames := slices.Equal(slices.Sorted(slices.Values(out.Names)), slices.Sorted(slices.Values(was.storedNames())))
 	if rewrite || !slices.Equal(g.ports, was.ports) {
 		out.Open = g.ports
 	} else if !sameNames {
@@ -85,6 +90,7 @@ func (c *container) store(r *rules, next map[netip.Addr]grant) {
 	}
 	c.links = r.links
 	c.mu.Unlock()
+	c.claimAddresses(r.addresses)
 	if !first.IsZero() {
 		c.f.sweepBy(first)
 	}
@@ -101,12 +107,14 @@ func (c *container) reconsider(r *rules, next map[netip.Addr]grant) {
 }
 
 // decide returns the ports and expiry that the policies r allow for an address, given the DNS names that resolved to
-// it.
+// it. The caller holds c.writing.
 func (c *container) decide(r *rules, address netip.Addr, all holders) grant {
 	if !c.f.opens(r.moment, address) {
 		return grant{}
 	}
-	return r.grantOf(address, all)
+	g := r.grantOf(address, all)
+	g.hasForgotten = c.grants[address].hasForgotten
+	return g
 }
 
 // evict limits the container to maxGrants allowed (address, port) pairs. The "next" map holds the pending firewall
@@ -214,7 +222,9 @@ func (g grant) merged(found netstate.Grant, then time.Time) grant {
 	slices.SortFunc(g.ports, comparePorts)
 	g.ports = slices.Compact(g.ports)
 	for _, name := range found.Names {
-		if found.Life > 0 && !slices.Contains(g.holders.trusted(), name) {
+		if name == netstate.MoreNames {
+			g.hasForgotten = true
+		} else if found.Life > 0 && !slices.Contains(g.holders.trusted(), name) {
 			g.holders = g.holders.with(holder{name: name, valid: then.Add(found.Life - slack)})
 		}
 	}

@@ -129,27 +129,43 @@ type grant struct {
 	// ports are the destination ports that the firewall allows at the address, sorted.
 	ports []netstate.GrantPort
 	until time.Time
+	// hasForgotten is true if a name that resolved to the address may be missing from holders for lack of room.
+	hasForgotten bool
 }
 
 // grantOf returns the ports and expiry that the policies allow for an address to which the given DNS names resolved.
 func (r *rules) grantOf(address netip.Addr, all holders) (g grant) {
-	var ranges []cnm.PolicyPorts
+	var ranges, unchecked []cnm.PolicyPorts
 	for _, h := range all {
 		if ports, until := r.ports(h.name, address), r.until(h); len(ports) > 0 && !until.IsZero() {
 			g.holders, g.until, ranges = append(g.holders, h), later(g.until, until), append(ranges, ports...)
+			unchecked = append(unchecked, r.uncheckedPorts(h.name, address)...)
 		}
 	}
-	for _, p := range merged(ranges) {
-		for port := int(p.Port); port <= int(p.PortEnd) && len(g.ports) < portsEach; port++ {
-			g.ports = append(g.ports, netstate.GrantPort{Protocol: netstate.Protocol(p.Protocol), Port: uint16(port)})
-		}
-	}
+	g.ports = listPorts(ranges, unchecked)
 	slices.SortFunc(g.ports, comparePorts)
 	return g
 }
 
 func comparePorts(a, b netstate.GrantPort) int {
-	return cmp.Or(cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port))
+	order := cmp.Or(cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port))
+	switch {
+	case order != 0 || a.Checked == b.Checked:
+		return order
+	case a.Checked:
+		return 1
+	}
+	return -1
+}
+
+func isChecked(p netstate.GrantPort) bool { return p.Checked }
+
+// storedNames returns the names that the firewall keeps for the next daemon process.
+func (g grant) storedNames() []string {
+	if g.hasForgotten {
+		return append(g.holders.trusted(), netstate.MoreNames)
+	}
+	return g.holders.trusted()
 }
 
 // lacking returns the ports that are open in g but not in other.

@@ -27,7 +27,7 @@ func (f *Feature) Judge(sandboxID string, protocol netstate.Protocol, to netip.A
 	if out.By = by; by != "" {
 		return out
 	}
-	if out.Name, out.By = c.grantedBy(r, protocol, to); out.Name != "" {
+	if out.Name, out.By, out.ChecksName = c.grantedBy(r, protocol, to); out.Name != "" {
 		return out
 	}
 	out.Allowed = to == netip.AddrPortFrom(f.DNS, dnsPort) && protocol != netstate.SCTP
@@ -91,15 +91,21 @@ func peersAt(v *cnm.View, address netip.Addr) (out [][]peer) {
 }
 
 // grantedBy returns the DNS name whose answer made the firewall allow the given destination, and the name
-// (POLICY.NETWORK) of the policy that lists that DNS name. Both are empty if no DNS answer allows the destination.
-func (c *container) grantedBy(r *rules, protocol netstate.Protocol, to netip.AddrPort) (name, policy string) {
+// (POLICY.NETWORK) of the policy that lists that DNS name. Both are empty if no DNS answer allows the destination. It prefers a
+// name that allows the connection without a check of its server name.
+func (c *container) grantedBy(r *rules, protocol netstate.Protocol, to netip.AddrPort) (name, policy string, isChecked bool) {
 	c.mu.Lock()
 	g := c.grants[to.Addr()]
 	c.mu.Unlock()
 	for _, h := range g.holders {
-		if by := r.byName(h.name, to.Addr(), uint8(protocol), to.Port()); by != "" && !r.until(h).IsZero() && !c.f.isHost(to.Addr()) {
-			return h.name, by
+		by := r.byName(h.name, to.Addr(), uint8(protocol), to.Port())
+		switch {
+		case by == "" || r.until(h).IsZero() || c.f.isHost(to.Addr()):
+		case protocol != netstate.TCP || covers(r.uncheckedPorts(h.name, to.Addr()), protocol, to.Port()):
+			return h.name, by, false
+		case name == "":
+			name, policy = h.name, by
 		}
 	}
-	return "", ""
+	return name, policy, name != ""
 }

@@ -134,7 +134,7 @@ func (f *Feature) describeExits(ctx context.Context, namespace string, ports []p
 // cannot work as written. It returns a description of the problem, or nil.
 func (f *Feature) describeDNSBypass(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) []string {
 	const advice = "; with Docker 28 or later, restart it; otherwise run dnet setup docker --restart, and start it again without --dns"
-	allowsNames := slices.ContainsFunc(append(c.ListPolicies(), c.Policies...), func(p cnm.EgressPolicy) bool { return len(newIndex(p.Egress).names) > 0 })
+	allowsNames := slices.ContainsFunc(append(c.ListPolicies(), c.Policies...), func(p cnm.EgressPolicy) bool { return len(newIndex(p.Egress, false).names) > 0 })
 	members := v.Members(sb.ID)
 
 	if sb.Namespace.Kind != cnm.Handover { // not a Docker container

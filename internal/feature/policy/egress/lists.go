@@ -66,6 +66,12 @@ func (f *Feature) checkList(ctx context.Context, before, after *cnm.View, c *cnm
 		return nil
 	}
 
+	if i := slices.IndexFunc(sb.AllowList.Egress.Allow, cnm.Destination.NeedsNameCheck); i >= 0 {
+		if err := f.CanCheckServerNames(ctx); err != nil {
+			return fmt.Errorf("container %q: its allow-list has the name %q, but %w; allow addresses instead", sb.Called(), sb.AllowList.Egress.Allow[i], err)
+		}
+	}
+
 	problems, err := f.unfiltered(after, sb, cnm.EgressOf(after, sb))
 	if err != nil {
 		return err
@@ -111,10 +117,10 @@ func describeUnchecked(ports []port) (out []string) {
 }
 
 // listRules returns the firewall rules that a sandbox owns for its allow-list: the mode, and the allowed subnets.
-func listRules(c cnm.Confinement) []netstate.Intent {
+func (f *Feature) listRules(c cnm.Confinement) []netstate.Intent {
 	explicit := *c.List
 	explicit.Egress = &cnm.Egress{Allow: slices.DeleteFunc(slices.Clone(c.List.Egress.Allow), func(d cnm.Destination) bool { return d.Everything })}
-	out := ofPolicies([]cnm.Policy{explicit})
+	out := f.ofPolicies([]cnm.Policy{explicit})
 
 	internet := cnm.Policy{Number: c.List.Number + 1, Egress: &cnm.Egress{Allow: internetDestinations(c)}}
 	if len(internet.Egress.Allow) == 0 {

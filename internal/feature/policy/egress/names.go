@@ -10,6 +10,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/dns/resolver"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // This file decides which of a container's DNS queries its egress policies allow to be forwarded upstream.
@@ -79,8 +80,12 @@ func clientsOf(v *cnm.View) map[netip.Addr]string {
 type index struct {
 	// names maps each DNS name or wildcard in the policy to its allowed ports. A name that may only be resolved, but not
 	// connected to, has none.
-	names  map[string][]cnm.PolicyPorts
-	others []cnm.Destination
+	names portsByName
+	// unchecked has the part of those ports at which no server name is checked.
+	unchecked portsByName
+	// checksNames is true if the two differ.
+	checksNames bool
+	others      []cnm.Destination
 	// everything is true if the policy has the destination "all", so that any name may be resolved.
 	everything bool
 	keepOpen   time.Duration
@@ -90,19 +95,21 @@ func (f *Feature) indexOf(e *cnm.Egress) *index {
 	if known, is := f.indexes.Load(e); is {
 		return known.(*index)
 	}
-	x := newIndex(e)
+	x := newIndex(e, f.checksNames(e))
 	f.indexes.Store(e, x)
 	return x
 }
 
-func newIndex(e *cnm.Egress) *index {
-	x := &index{names: make(map[string][]cnm.PolicyPorts), keepOpen: e.KeepOpen}
+func newIndex(e *cnm.Egress, checksNames bool) *index {
+	x := &index{names: make(portsByName), unchecked: make(portsByName), checksNames: checksNames, keepOpen: e.KeepOpen}
 	for _, d := range e.Allow {
 		switch x.everything = x.everything || d.Everything; {
 		case d.Lookup:
 			x.names[d.Name] = slices.Clip(x.names[d.Name])
+		case x.checksNames && d.NeedsNameCheck():
+			x.names[d.Name], x.unchecked[d.Name] = append(x.names[d.Name], d.Ports), append(x.unchecked[d.Name], uncheckedPorts(d)...)
 		case d.Name != "":
-			x.names[d.Name] = append(x.names[d.Name], d.Ports)
+			x.names[d.Name], x.unchecked[d.Name] = append(x.names[d.Name], d.Ports), append(x.unchecked[d.Name], d.Ports)
 		default:
 			x.others = append(x.others, d)
 		}
@@ -110,13 +117,16 @@ func newIndex(e *cnm.Egress) *index {
 	return x
 }
 
-// match reports whether the policy lists a name, and returns the ports that it allows at the name's addresses.
-func (x *index) match(name string) (ports []cnm.PolicyPorts, listed bool) {
-	if len(x.names) == 0 || !cnm.PlainDomain(name) {
+// portsByName maps DNS names and wildcards to ports.
+type portsByName map[string][]cnm.PolicyPorts
+
+// match reports whether a name or one of its wildcards is listed, and returns their ports.
+func (all portsByName) match(name string) (ports []cnm.PolicyPorts, listed bool) {
+	if len(all) == 0 || !cnm.PlainDomain(name) {
 		return nil, false
 	}
 	try := func(pattern string) {
-		some, is := x.names[pattern]
+		some, is := all[pattern]
 		ports, listed = append(ports, some...), listed || is
 	}
 	try(name)
@@ -129,13 +139,18 @@ func (x *index) match(name string) (ports []cnm.PolicyPorts, listed bool) {
 	return ports, listed
 }
 
+func (x *index) uncheckedPorts(name string) []cnm.PolicyPorts {
+	ports, _ := x.unchecked.match(name)
+	return ports
+}
+
 func (x *index) ports(name string) []cnm.PolicyPorts {
-	ports, _ := x.match(name)
+	ports, _ := x.names.match(name)
 	return ports
 }
 
 func (x *index) resolves(name string) bool {
-	_, listed := x.match(name)
+	_, listed := x.names.match(name)
 	return listed || x.everything
 }
 
@@ -222,7 +237,7 @@ func (c gate) Ask(name string) resolver.Verdict {
 	case r.Audit && c.resolves(r, name):
 		return resolver.Verdict{PreferTrusted: true}
 	case c.resolves(r, name):
-		return resolver.Verdict{Trusted: true, Bare: !r.bothAllow(func(x *index) bool { return x.everything })}
+		return resolver.Verdict{Trusted: true, Bare: !r.bothAllow(func(x *index) bool { return x.everything }), NoServiceBinding: r.checksNames()}
 	case r.Pending:
 		return resolver.Verdict{Undecided: r.over}
 	}
@@ -243,6 +258,7 @@ func (f *Feature) JudgeName(sandboxID, name string, protocol uint8, port uint16)
 		resolves = resolves || r.resolves(origin.name)
 		if by := r.byName(origin.name, netip.Addr{}, protocol, port); by != "" {
 			connects.Allowed, connects.By, connects.Name = true, by, origin.name
+			connects.ChecksName = netstate.Protocol(protocol) == netstate.TCP && !covers(r.uncheckedPorts(origin.name, netip.Addr{}), netstate.TCP, port)
 		}
 	}
 	connects.Unlisted = r.List != nil && !resolves && !r.list.resolves(name)

@@ -24,7 +24,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 	}
 	for _, id := range c.NetworkIDs() {
 		if n := v.Network(id); n != nil {
-			add(n.Owner(), ofPolicies(plannedPolicies(c, n)))
+			add(n.Owner(), f.ofPolicies(plannedPolicies(c, n)))
 		}
 	}
 	targets := slices.Concat(c.EgressTargets(v), c.Duplicated)
@@ -62,7 +62,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 			add(p.owner, slices.Concat(p.policies(confinement), p.listing(confinement), p.awaiting(confinement), f.resolving(p)))
 		}
 		if confinement.List != nil {
-			add(sb.Owner(), listRules(confinement))
+			add(sb.Owner(), f.listRules(confinement))
 		}
 		if !confinement.Audit {
 			add(sb.Owner(), sourceCheck(sb.Runtime.Uplink, v.Members(id)))
@@ -209,7 +209,7 @@ func (f *Feature) resolving(p port) (out []netstate.Intent) {
 
 // ofPolicies returns the firewall rules for the egress policies among some. For each policy, one rule sets the mode (enforce
 // or audit), and further rules allow the policy's subnets.
-func ofPolicies(policies []cnm.Policy) (out []netstate.Intent) {
+func (f *Feature) ofPolicies(policies []cnm.Policy) (out []netstate.Intent) {
 	for _, p := range policies {
 		if p.Egress == nil {
 			continue
@@ -219,6 +219,9 @@ func ofPolicies(policies []cnm.Policy) (out []netstate.Intent) {
 			mode.Kind = netstate.Audit
 		}
 		out = append(append(out, mode), subnets(&p)...)
+		if f.checksNames(p.Egress) {
+			out = append(out, netstate.Intent{Kind: netstate.CheckNames, PolicyNumber: p.Number})
+		}
 	}
 	return out
 }

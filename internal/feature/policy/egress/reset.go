@@ -14,7 +14,8 @@ import (
 // allow-list. Afterwards, call the result, which ends the open connections that are no longer allowed.
 //
 // The firewall does not remember for which name a connection was opened. If an address and port lose one of several names,
-// all connections to them are therefore ended.
+// all connections to them are therefore ended. So are those that were opened without a check of their server name, if they
+// now need one.
 func (f *Feature) PrepareReset(sandboxID string) (reset func(context.Context) error) {
 	c := f.container(sandboxID)
 	if c == nil {
@@ -34,6 +35,9 @@ func (f *Feature) PrepareReset(sandboxID string) (reset func(context.Context) er
 		opens := func(r *rules, h holder) bool { return r.byName(h.name, to.Addr(), uint8(protocol), to.Port()) != "" }
 		isLost := func(h holder) bool { return opens(before, h) && !opens(c.rules(), h) }
 		verdict := f.Judge(sandboxID, protocol, to)
+		if verdict.ChecksName && f.allowedEverySite(before, grants[to.Addr()], to) {
+			return true
+		}
 		return !verdict.Allowed || (verdict.Name != "" && slices.ContainsFunc(grants[to.Addr()].holders, isLost))
 	}
 
@@ -50,4 +54,17 @@ func (f *Feature) PrepareReset(sandboxID string) (reset func(context.Context) er
 		}
 		return f.Firewall.EndOutbound(ctx, sb.Namespace.Path, addresses, isDenied)
 	}
+}
+
+// allowedEverySite reports whether earlier rules, and their grant for the address, allowed a TCP connection without a check of
+// its server name.
+func (f *Feature) allowedEverySite(before *rules, g grant, to netip.AddrPort) bool {
+	if !before.Selected() || before.Audit {
+		return true
+	}
+
+	by, _ := f.judgeAddress(before, netstate.TCP, to, func() [][]peer { return nil }) // a name opens no container's address
+	return by != "" || slices.ContainsFunc(g.holders, func(h holder) bool {
+		return covers(before.uncheckedPorts(h.name, to.Addr()), netstate.TCP, to.Port())
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // This file combines a container's allow-list and its policies by label into answers about DNS names.
@@ -22,6 +23,8 @@ type rules struct {
 	revealed func() map[netip.Addr]bool
 	// links lists the container's bridge ports.
 	links []string
+	// addresses lists the container's addresses on those ports.
+	addresses []netip.Addr
 	// unlabelled is set to the sandbox's record while the daemon waits for the runtime to report the container's
 	// labels. It is set only if an egress policy in audit mode might select the container, and is otherwise nil.
 	unlabelled *cnm.Sandbox
@@ -43,15 +46,31 @@ func (r *rules) resolves(name string) bool {
 
 // ports returns the ports that an answer for a DNS name opens at a public address. The address may be zero if it is unknown.
 func (r *rules) ports(name string, address netip.Addr) []cnm.PolicyPorts {
+	return r.combine((*index).ports, name, address)
+}
+
+// uncheckedPorts returns those of the ports at which a connection may ask for any site. The allow-list and the policies by
+// label must both allow that.
+func (r *rules) uncheckedPorts(name string, address netip.Addr) []cnm.PolicyPorts {
+	return r.combine((*index).uncheckedPorts, name, address)
+}
+
+// checksNames reports whether the server names of some of the container's connections are checked.
+func (r *rules) checksNames() bool {
+	return (r.list != nil && r.list.checksNames) || slices.ContainsFunc(r.indexes, func(x *index) bool { return x.checksNames })
+}
+
+// combine returns the ports that the allow-list and the policies by label have in common for a name at an address.
+func (r *rules) combine(portsOf func(*index, string) []cnm.PolicyPorts, name string, address netip.Addr) []cnm.PolicyPorts {
 	var byLabel []cnm.PolicyPorts
 	for _, x := range r.indexes {
-		byLabel = append(byLabel, x.ports(name)...)
+		byLabel = append(byLabel, portsOf(x, name)...)
 	}
 	if r.List == nil {
 		return byLabel
 	}
 
-	listed := r.list.ports(name)
+	listed := portsOf(r.list, name)
 	if !r.SelectedByLabel() {
 		return listed
 	}
@@ -77,7 +96,11 @@ func (x *index) portsAt(address netip.Addr) (out []cnm.PolicyPorts) {
 // byName returns the title of a policy or allow-list by which a DNS name opens a port at an address, or "" if it does not.
 func (r *rules) byName(name string, address netip.Addr, protocol uint8, port uint16) string {
 	covers := func(p cnm.PolicyPorts) bool { return p.Cover(protocol, port) }
-	if !slices.ContainsFunc(r.ports(name, address), covers) {
+	allowed := r.ports
+	if netstate.Protocol(protocol) == netstate.UDP && port == cnm.PortHTTPS { // the server name in QUIC cannot be checked
+		allowed = r.uncheckedPorts
+	}
+	if !slices.ContainsFunc(allowed(name, address), covers) {
 		return ""
 	}
 
@@ -109,7 +132,7 @@ func (c *container) rules() *rules {
 		if was := c.known.Load(); was != nil && was.List == r.List {
 			r.list = was.list
 		} else {
-			r.list = newIndex(r.List.Egress)
+			r.list = newIndex(r.List.Egress, c.f.checksNames(r.List.Egress))
 		}
 		r.revealed = sync.OnceValue(func() map[netip.Addr]bool { return findRevealed(v, c.id, r.Confinement) })
 	}
@@ -122,7 +145,7 @@ func (c *container) rules() *rules {
 			c.f.Log.Error("allowed DNS names open nothing for a container", "container", sb.Called(), "error", err)
 		}
 		for _, p := range ports {
-			r.links = append(r.links, p.link)
+			r.links, r.addresses = append(r.links, p.link), append(r.addresses, p.addresses...)
 		}
 	}
 	c.known.Store(r)

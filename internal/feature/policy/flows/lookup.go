@@ -7,6 +7,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/feature/policy/egress"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // Gate returns the hook for a sandbox's DNS queries that enforces its egress policies and records its lookups. It
@@ -62,4 +63,28 @@ func (f *Feature) Observe(l egress.Lookup) {
 		s.Verdict = Dropped
 	}
 	f.count(s, now)
+}
+
+// ObserveWrongSite records a connection that has failed the check of its server name. The flow's destination is what a policy
+// would have to allow: the name that the client asked for, or else the address.
+func (f *Feature) ObserveWrongSite(w egress.WrongSite) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.directory == nil {
+		return
+	}
+	at, found := f.directory.at("", w.Client.Addr())
+	if !found {
+		return
+	}
+
+	s := sighting{at: at, routed: true, uncounted: true}
+	s.From, s.To, s.Protocol, s.Port, s.Verdict = at.end(w.Client.Addr()), End{Address: w.Server.Addr()}, netstate.TCP, w.Server.Port(), Dropped
+	if w.Name != "" {
+		s.To.Names = []string{w.Name}
+	}
+	if w.Audit {
+		s.Verdict = Audited
+	}
+	f.count(s, time.Now())
 }
