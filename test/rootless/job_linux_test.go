@@ -117,6 +117,22 @@ func TestAllowListChangesUnderARunningJob(t *testing.T) {
 	})
 }
 
+func TestJobInAnotherRoot(t *testing.T) {
+	asUser(t, func() {
+		_, c := addConfined(t)
+		root := t.TempDir()
+		fixture.Run(t, c.Namespace(), "sh", "-ec", `cd "$0"; mkdir etc; touch etc/resolv.conf; cp "$(command -v busybox)" .
+			for library in $(ldd busybox | grep -o '/[^ ]*'); do cp --parents "$library" .; done`, root)
+
+		job := c.Command(t.Context(), "/busybox", "sh", "-c", `test -e "$HOME" || /busybox nc www.example.org 80`)
+		job.Dir, job.SysProcAttr = "/", asNobody()
+		job.SysProcAttr.Chroot = root
+		if out, err := job.CombinedOutput(); strings.TrimSpace(string(out)) != fromMachine {
+			t.Errorf("got %q, %v; want %q", out, err, fromMachine)
+		}
+	})
+}
+
 func TestJobDoesNotInheritAHiddenDirectory(t *testing.T) {
 	asUser(t, func() {
 		_, c := addConfined(t)

@@ -35,11 +35,14 @@ func TestFilesOutliveTheHosts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			etc := t.TempDir()
-			runScript(t, etc, test.create+"; echo container >own")
+			etc, state := t.TempDir(), t.TempDir()
+			runScript(t, etc, test.create)
+			runScript(t, state, "echo container >own")
 			target := filepath.Join(etc, "conf")
 			command := exec.CommandContext(t.Context(), "sleep", "600")
-			if err := enter.Start(enter.Place{Files: map[string]string{target: filepath.Join(etc, "own")}}, command); err != nil {
+			// The source is hidden, as in a rootless program.
+			at := enter.Place{Files: map[string]string{target: filepath.Join(state, "own")}, Hidden: []string{state}}
+			if err := enter.Start(at, command); err != nil {
 				t.Fatal(err)
 			}
 			t.Cleanup(func() { _ = command.Wait() }) // it reports the kill
