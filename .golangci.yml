@@ -52,6 +52,7 @@ linters:
             - "!${config-path}/internal/kernel/**"
             - "!${config-path}/test/**"
             # These have types of the libraries in their signatures.
+            - "!${config-path}/engine/enginetest/**"
             - "!${config-path}/iptables/**"
             - "!${config-path}/ipvs/**"
             - "!${config-path}/netutils/**"
