@@ -124,7 +124,9 @@ func TestJobInAnotherRoot(t *testing.T) {
 		fixture.Run(t, c.Namespace(), "sh", "-ec", `cd "$0"; mkdir etc; touch etc/resolv.conf; cp "$(command -v busybox)" .
 			for library in $(ldd busybox | grep -o '/[^ ]*'); do cp --parents "$library" .; done`, root)
 
-		job := c.Command(t.Context(), "/busybox", "sh", "-c", `test -e "$HOME" || /busybox nc www.example.org 80`)
+		// A plain nc would shut down its sending side, after which Debian 12's pasta may never report the end of the reply.
+		const script = `test -e "$HOME" || /busybox nc www.example.org 80 -e /busybox sh -c 'read line; echo "$line" >&3' 3>&1`
+		job := c.Command(t.Context(), "/busybox", "sh", "-c", script)
 		job.Dir, job.SysProcAttr = "/", asNobody()
 		job.SysProcAttr.Chroot = root
 		if out, err := job.CombinedOutput(); strings.TrimSpace(string(out)) != fromMachine {
