@@ -17,7 +17,7 @@ import (
 // addConfined returns a container that may reach only www.example.org.
 func addConfined(t *testing.T) (*engine.Engine, *engine.Container) {
 	e, n := open(t)
-	return e, add(t, e, "job", engine.WithNetwork(n), engine.WithEgress("www.example.org:80"))
+	return e, add(t, e, "job", engine.WithNetwork(n), engine.WithEgress("www.example.org:90"))
 }
 
 func runScript(t *testing.T, c *engine.Container, attributes *syscall.SysProcAttr, script string) (string, error) {
@@ -38,7 +38,7 @@ func TestJobWorksAsWithRoot(t *testing.T) {
 
 		for script, want := range map[string]string{
 			"id -u; id -g; grep CapEff /proc/self/status":                                                   "65534\n65534\nCapEff:\t0000000000000000",
-			"head -1 </dev/tcp/www.example.org/80":                                                          fromMachine,
+			"head -1 </dev/tcp/www.example.org/90":                                                          fromMachine,
 			"getent hosts other.example.org || echo refused":                                                "refused",
 			"ls /sys/class/net":                                                                             "eth0\nlo",
 			"busybox httpd -p 80; : </dev/tcp/127.0.0.1/80; echo listening":                                 "listening",
@@ -107,7 +107,7 @@ func TestJobStaysConfined(t *testing.T) {
 func TestAllowListChangesUnderARunningJob(t *testing.T) {
 	asUser(t, func() {
 		_, c := addConfined(t)
-		wantAnswer(t, c.DialContext, "tcp", "www.example.org:80", fromMachine)
+		wantAnswer(t, c.DialContext, "tcp", "www.example.org:90", fromMachine)
 
 		fixture.OK(t, c.SetEgress(t.Context()))
 		wantNoAnswer(t, c.DialContext, remoteServer)
@@ -125,7 +125,7 @@ func TestJobInAnotherRoot(t *testing.T) {
 			for library in $(ldd busybox | grep -o '/[^ ]*'); do cp --parents "$library" .; done`, root)
 
 		// A plain nc would shut down its sending side, after which Debian 12's pasta may never report the end of the reply.
-		const script = `test -e "$HOME" || /busybox nc www.example.org 80 -e /busybox sh -c 'read line; echo "$line" >&3' 3>&1`
+		const script = `test -e "$HOME" || /busybox nc www.example.org 90 -e /busybox sh -c 'read line; echo "$line" >&3' 3>&1`
 		job := c.Command(t.Context(), "/busybox", "sh", "-c", script)
 		job.Dir, job.SysProcAttr = "/", asNobody()
 		job.SysProcAttr.Chroot = root

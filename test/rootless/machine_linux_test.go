@@ -27,7 +27,7 @@ const (
 	// asUserVariable marks the test binary that runs as the ordinary user.
 	asUserVariable = "ROOTLESS_TEST_AS_USER"
 
-	remoteServer = kerneltest.RemoteIPv4 + ":80"
+	remoteServer = kerneltest.RemoteIPv4 + ":90"
 	// loopbackServer is a server on the machine that no container may reach.
 	loopbackServer = "127.0.0.1:7000"
 )
@@ -70,7 +70,7 @@ func newMachine(t *testing.T) *machine {
 	m.Route(t, "", "0.0.0.0/0", kerneltest.NeighborIPv4, kerneltest.LanLink)
 	m.Route(t, "", "::/0", kerneltest.NeighborIPv6, kerneltest.LanLink)
 	fixture.Run(t, m.Host, "ip", "link", "set", "lo", "up")
-	kerneltest.Serve(t, m.Remote, "remote", 80)
+	kerneltest.Serve(t, m.Remote, "remote", 90)
 	t.Cleanup(fixture.Must[func()](t)(kerneltest.StartServer(m.Host, "loopback", loopbackServer)))
 	m.serveNames()
 	return m

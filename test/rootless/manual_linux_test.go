@@ -41,10 +41,10 @@ func TestConfinedJobOfTheManual(t *testing.T) {
 	m := newMachine(t)
 	confine := m.build("rootless.md", "confine.go", "build")
 
-	const probe = `id -u; head -1 </dev/tcp/www.example.org/80; getent hosts other.example.org || echo no name
+	const probe = `id -u; head -1 </dev/tcp/www.example.org/90; getent hosts other.example.org || echo no name
 		(: </dev/tcp/` + kerneltest.NeighborIPv4 + `/80) 2>&1`
 	runProbe := func() {
-		m.run(false, []string{"65534\n", fromMachine, "no name", "Connection refused", "exit status 1"}, nil, confine, "-allow", "www.example.org:80", "bash", "-c", probe)
+		m.run(false, []string{"65534\n", fromMachine, "no name", "Connection refused", "exit status 1"}, nil, confine, "-allow", "www.example.org:90", "bash", "-c", probe)
 	}
 	runProbe()
 	m.run(false, []string{"exit status 2"}, nil, confine, "getent", "hosts", "www.example.org")

@@ -26,9 +26,9 @@ func TestContainersReachTheMachinesNetwork(t *testing.T) {
 		e, n := open(t, engine.WithIPv6())
 		c := add(t, e, "job", engine.WithNetwork(n))
 
-		wantAnswer(t, c.DialContext, "tcp", "www.example.org:80", fromMachine)
+		wantAnswer(t, c.DialContext, "tcp", "www.example.org:90", fromMachine)
 		wantAnswer(t, c.DialContext, "udp", remoteServer, fromMachine)
-		wantAnswer(t, c.DialContext, "tcp", "["+kerneltest.RemoteIPv6+"]:80", "remote "+kerneltest.HostIPv6)
+		wantAnswer(t, c.DialContext, "tcp", "["+kerneltest.RemoteIPv6+"]:90", "remote "+kerneltest.HostIPv6)
 
 		wantAnswer(t, new(net.Dialer).DialContext, "tcp", loopbackServer, "loopback 127.0.0.1")
 		for _, host := range []string{"127.0.0.1", c.Endpoints()[0].Gateway4.String(), kerneltest.HostIPv4, kerneltest.NeighborIPv4} {
@@ -140,7 +140,7 @@ func TestPastaIsRestarted(t *testing.T) {
 
 		e, _ = open(t)
 		c = fixture.Must[*engine.Container](t)(e.Container("job"))
-		wantAnswer(t, c.DialContext, "tcp", "www.example.org:80", fromMachine)
+		wantAnswer(t, c.DialContext, "tcp", "www.example.org:90", fromMachine)
 	})
 }
 
