@@ -29,6 +29,10 @@ func (e *Engine) AddContainer(ctx context.Context, id string, options ...Contain
 		}
 	}
 
+	if draft.Sandbox.Tap != nil && e.Config.rootlessProgram && draft.Sandbox.Tap.Owner > 0 {
+		draft.Sandbox.Tap.Owner = 0 // the program's one user, for whom each command's Credential stands
+	}
+
 	old, _ := e.Container(id) // nil if there is none
 	if old != nil && draft.Replace {
 		if err := e.checkReplacement(ctx, old.sandbox, draft); err != nil {

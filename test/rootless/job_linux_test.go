@@ -135,6 +135,21 @@ func TestJobInAnotherRoot(t *testing.T) {
 	})
 }
 
+func TestMonitorAttachesToItsTap(t *testing.T) {
+	asUser(t, func() {
+		e, n := open(t)
+		c := add(t, e, "vm", engine.WithNetwork(n), engine.WithTapOwner(65534))
+		guest := fixture.Must[engine.Guest](t)(c.Guest())
+
+		attach := fmt.Sprintf(`python3 -c 'import fcntl, os, struct
+fcntl.ioctl(os.open("/dev/net/tun", os.O_RDWR), %d, struct.pack("16sH22x", b"%s", %d))
+print(open("/sys/class/net/%[2]s/carrier").read())'`, syscall.TUNSETIFF, guest.Tap, syscall.IFF_TAP|syscall.IFF_NO_PI)
+		if got, err := runScript(t, c, asNobody(), attach); got != "1" {
+			t.Errorf("got %q, %v; want a tap with a carrier", got, err)
+		}
+	})
+}
+
 func TestJobDoesNotInheritAHiddenDirectory(t *testing.T) {
 	asUser(t, func() {
 		_, c := addConfined(t)
