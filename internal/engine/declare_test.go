@@ -345,3 +345,23 @@ func declareMany(t testing.TB, networks int) time.Duration {
 	}
 	return best
 }
+
+func TestDeclareChangesTrustedInterfaces(t *testing.T) {
+	_, in := declareHost(t)
+	web := network("web", "")
+
+	for i, names := range []string{"", "wg0", "wg0:wg1", ""} {
+		web.SetTrustedInterfaces(names)
+		done, err := in.Declare(t.Context(), engine.Declared{Owner: "shop", Networks: []engine.DeclaredNetwork{web}}, false)
+		if err != nil || (i > 0 && !strings.Contains(steps(done), "trusted_host_interfaces")) {
+			t.Fatalf("%q: %s, %v", names, steps(done), err)
+		}
+		if got := in.View().NetworkByName("web").TrustedInterfaces(); got != names {
+			t.Errorf("the network trusts %q, want %q", got, names)
+		}
+	}
+
+	if found, err := in.Repair(t.Context(), engine.RepairOptions{DryRun: true}); err != nil || len(found) > 0 {
+		t.Errorf("the machine differs: %v %v", found, err)
+	}
+}
