@@ -22,7 +22,8 @@ func (p project) readHostFacts(docker string) map[string]string {
 }
 
 // TestHostSeesDockersBridge compares the host's side of a project under plain Compose and after "dnet compose up": who reaches the
-// containers from each link after other programs have added their rules, and what Docker reports about the network.
+// containers from each link after other programs have added their rules, what Docker reports about the network, and whether a
+// container routes for others.
 func TestHostSeesDockersBridge(t *testing.T) {
 	kerneltest.NeedLong(t)
 	p := project{newFleet(t, 1), t, "reach"}
@@ -40,7 +41,7 @@ func TestHostSeesDockersBridge(t *testing.T) {
 
 	// Each setting has a fact that shows its effect on Docker's bridge.
 	for _, setting := range []struct{ variable, fact, onBridge string }{
-		{"", "a VPN server's rules, from wg0", "port"},
+		{"COMPOSE_PROFILES=router", "through a container that routes, from a container", "yes"},
 		{"BINDING=127.0.0.1", "no rule, from wg0", ""},
 		{"TRUSTED=wg0", "a VPN server's rules, from wg0", "db db6 port web"},
 	} {
