@@ -150,6 +150,21 @@ print(open("/sys/class/net/%[2]s/carrier").read())'`, syscall.TUNSETIFF, guest.T
 	})
 }
 
+func TestNameAllowsOnlyItsOwnSite(t *testing.T) {
+	asUser(t, func() {
+		e, n := open(t)
+		c := add(t, e, "job", engine.WithNetwork(n), engine.WithEgress("www.example.org:443"))
+		const curl = "curl --silent --show-error --insecure --max-time 30 "
+
+		if got, err := runScript(t, c, asNobody(), curl+"https://www.example.org/"); got != "404 page not found" {
+			t.Errorf("the allowed site: got %q, %v", got, err)
+		}
+		if got, err := runScript(t, c, asNobody(), curl+"--connect-to ::www.example.org: https://other.example.org/"); !strings.Contains(got, "reset") {
+			t.Errorf("another site at its address: got %q, %v; want a reset", got, err)
+		}
+	})
+}
+
 func TestJobDoesNotInheritAHiddenDirectory(t *testing.T) {
 	asUser(t, func() {
 		_, c := addConfined(t)

@@ -5,7 +5,11 @@ package rootless
 import (
 	"context"
 	"fmt"
+	"io"
+	"log"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -73,6 +77,7 @@ func newMachine(t *testing.T) *machine {
 	kerneltest.Serve(t, m.Remote, "remote", 90)
 	t.Cleanup(fixture.Must[func()](t)(kerneltest.StartServer(m.Host, "loopback", loopbackServer)))
 	m.serveNames()
+	m.serveHTTPS()
 	return m
 }
 
@@ -96,6 +101,17 @@ func (m *machine) serveNames() {
 	go func() { _ = server.ActivateAndServe() }()
 }
 
+// serveHTTPS serves every site at the remote machine's port 443.
+func (m *machine) serveHTTPS() {
+	server := &httptest.Server{Config: &http.Server{Handler: http.NotFoundHandler(), ErrorLog: log.New(io.Discard, "", 0)}}
+	fixture.OK(m.t, kerneltest.Do(m.Remote, func() (err error) {
+		server.Listener, err = net.Listen("tcp", ":443")
+		return err
+	}))
+	server.StartTLS()
+	m.t.Cleanup(server.Close)
+}
+
 // install copies a program into the user's home directory, and returns the copy's path.
 func (m *machine) install(program string) string {
 	path := filepath.Join(m.home, filepath.Base(program))
@@ -105,28 +121,28 @@ func (m *machine) install(program string) string {
 
 // start starts a program as the user. A later variable of environment overrides an earlier one.
 func (m *machine) start(environment []string, arguments ...string) (*exec.Cmd, *kerneltest.Log) {
-	log := new(kerneltest.Log)
+	output := new(kerneltest.Log)
 	command := exec.CommandContext(m.t.Context(), arguments[0], arguments[1:]...)
-	command.Dir, command.Stdout, command.Stderr = m.home, log, log
+	command.Dir, command.Stdout, command.Stderr = m.home, output, output
 	command.Env = append([]string{
 		"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + m.home, "TMPDIR=" + m.home, "XDG_RUNTIME_DIR=" + m.home + "/runtime",
 	}, environment...)
 	command.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: userID, Gid: userID}}
 	fixture.OK(m.t, kerneltest.Do(m.Host, command.Start))
-	return command, log
+	return command, output
 }
 
 // run runs a program as the user, and checks whether it succeeds and what it prints.
 func (m *machine) run(succeeds bool, want, environment []string, arguments ...string) {
 	m.t.Helper()
 
-	command, log := m.start(environment, arguments...)
+	command, output := m.start(environment, arguments...)
 	if err := command.Wait(); (err == nil) != succeeds {
-		m.t.Fatalf("%q ended with %v:\n%s", arguments, err, log)
+		m.t.Fatalf("%q ended with %v:\n%s", arguments, err, output)
 	}
 	for _, text := range want {
-		if !strings.Contains(log.String(), text) {
-			m.t.Errorf("%q does not print %q:\n%s", arguments, text, log)
+		if !strings.Contains(output.String(), text) {
+			m.t.Errorf("%q does not print %q:\n%s", arguments, text, output)
 		}
 	}
 }
