@@ -56,7 +56,7 @@ func TestRealClientsReachOnlyTheirSite(t *testing.T) {
 	others := []engine.ContainerOption{engine.WithHost("other4.example.com", kerneltest.RemoteIPv4), engine.WithHost("other6.example.com", kerneltest.RemoteIPv6)}
 	build := s.add("build", "build", others...)
 	want(build, "yes", "four", "six")
-	want(build, "no: .*(?i:reset)", "other4", "other6")
+	want(build, "no: .*(?i:reset|Could not handshake|Connection failed)", "other4", "other6") // apt does not say "reset"
 	if strays.Load() > 0 {
 		t.Errorf("%d requests for the other site have arrived", strays.Load())
 	}
