@@ -22,8 +22,9 @@ func IsWebPort(port uint16) bool { return port == PortHTTP || port == PortHTTPS 
 // every site, and so needs no check.
 func (d Destination) NeedsNameCheck() bool {
 	const tcp = uint8(netstate.TCP)
+	namesSites := d.Name != "" && d.Name != "*" && !d.Lookup
 
-	return d.Name != "" && d.Name != "*" && !d.Lookup && (d.Ports.Cover(tcp, PortHTTP) || d.Ports.Cover(tcp, PortHTTPS))
+	return namesSites && (d.Ports.Cover(tcp, PortHTTP) || d.Ports.Cover(tcp, PortHTTPS))
 }
 
 // NeedsNameCheck reports whether one of the allowed destinations needs the check; see [Destination.NeedsNameCheck]. The

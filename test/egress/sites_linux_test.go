@@ -25,7 +25,6 @@ import (
 	"github.com/docker/libnetwork/internal/diag/doctor"
 	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/engine"
-	"github.com/docker/libnetwork/internal/feature/policy/flows"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/test/fixture"
@@ -238,7 +237,9 @@ func TestWhereNamesAreChecked(t *testing.T) {
 		// The records for Encrypted Client Hello are withheld from containers with a check.
 		s.asked.Clear()
 		reply := fixture.Must[*dns.Msg](t)(fixture.Query(job.Namespace(), "udp", "ech"+app+".example.org", dns.TypeHTTPS))
-		if _, asked := s.asked.Load("ech" + app + ".example.org."); i == 1 && (asked || reply.Rcode != dns.RcodeSuccess || len(reply.Answer) > 0) || i == 5 && !asked {
+		_, asked := s.asked.Load("ech" + app + ".example.org.")
+		isWithheld := !asked && reply.Rcode == dns.RcodeSuccess && len(reply.Answer) == 0
+		if (i == 1 && !isWithheld) || (i == 5 && !asked) {
 			t.Errorf("%q: a query for HTTPS records is forwarded: %t, and gets %v", one.allow, asked, reply)
 		}
 	}
@@ -349,7 +350,7 @@ func TestFlowsShowWrongSites(t *testing.T) {
 
 	var got []string
 	for range kerneltest.Poll(kerneltest.Limit) {
-		if got = s.deniedFlows(); slices.Equal(got, want) {
+		if got = s.deniedFlows(build, audited); slices.Equal(got, want) {
 			break
 		}
 	}
@@ -362,11 +363,15 @@ func TestFlowsShowWrongSites(t *testing.T) {
 	s.open()
 }
 
-// deniedFlows returns the TCP flows that no policy allows, as sorted lines.
-func (s *site) deniedFlows() (lines []string) {
-	all, _ := s.engine.Flows.Flows(flows.Filter{}, 0)
+// deniedFlows returns the containers' TCP flows that no policy allows, as sorted lines.
+func (s *site) deniedFlows(containers ...*engine.Container) (lines []string) {
+	var all []engine.Flow
+	for _, c := range containers {
+		all = append(all, fixture.Must[[]engine.Flow](s)(c.Flows(s.Context()))...)
+	}
+
 	for _, f := range all {
-		if to := append(slices.Clip(f.To.Names), f.To.Address.String())[0]; f.Verdict != flows.Allowed && f.Protocol == netstate.TCP {
+		if to := append(slices.Clip(f.To.Names), f.To.Address.String())[0]; string(f.Verdict) != httpapi.FlowAllowed && f.Protocol == netstate.TCP {
 			lines = append(lines, fmt.Sprint(f.From.Container.Name, " ", f.Verdict, " ", f.Policies, " ", to, " ", f.Port, " ", f.Count))
 		}
 	}

@@ -162,7 +162,9 @@ func readHTTP(stream []byte) greeting {
 }
 
 func isNotInMethod(r rune) bool {
-	return (r < 'A' || r > 'Z') && (r < 'a' || r > 'z') && r != '-' && r != '_'
+	isUpper, isLower := r >= 'A' && r <= 'Z', r >= 'a' && r <= 'z'
+
+	return !isUpper && !isLower && r != '-' && r != '_'
 }
 
 // measureHeader returns the size of an HTTP header with its final empty line, or zero if that line has not arrived.
