@@ -32,6 +32,8 @@ var allowedSleeps = map[string]int{
 	"test/cni/adversity_linux_test.go":                        1,
 	"test/cni/load_linux_test.go":                             1,
 	"test/cni/matrix_linux_test.go":                           1,
+	"test/deploy/harm_linux_test.go":                          1,
+	"test/egress/allow_list_bench_linux_test.go":              1,
 	"test/dnet/apply_linux_test.go":                           1,
 	"test/dnet/cluster_linux_test.go":                         1,
 	"test/dnet/encrypted_linux_test.go":                       1,

@@ -24,11 +24,12 @@ const (
 // not.
 var allowedShortWaits = map[string]int{
 	// These durations are test data, or pass in virtual time.
-	"client/example_test.go":                     1,
-	"config/option_test.go":                      2,
-	"internal/swarm/networkdb/partition_test.go": 3,
-	"internal/swarm/networkdb/scale_test.go":     2,
-	"internal/swarm/networkdb/state_test.go":     1,
+	"cmd/dnet-compose/internal/deploy/jobs_test.go": 1,
+	"client/example_test.go":                        1,
+	"config/option_test.go":                         2,
+	"internal/swarm/networkdb/partition_test.go":    3,
+	"internal/swarm/networkdb/scale_test.go":        2,
+	"internal/swarm/networkdb/state_test.go":        1,
 	// These are timeouts for a call that is meant to hang.
 	"internal/drivers/remote/remote_test.go": 1,
 	"internal/ipams/remote/remote_test.go":   1,

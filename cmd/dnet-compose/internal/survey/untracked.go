@@ -47,7 +47,9 @@ type UntrackedMount struct {
 // MayBeAdopted reports whether the mount becomes versions.Copied if the hosts' files equal the checkout's. That is possible only
 // when dnet first sees the mount. Later, equal files may be production data that the user has downloaded.
 func (m UntrackedMount) MayBeAdopted() bool {
-	return m.Recorded == "" && m.HasContent && (m.HasData || m.HasCopies) && !m.IsUsedInCheckout && !m.IsInsideData
+	isOnHosts := m.HasData || m.HasCopies
+
+	return m.Recorded == "" && m.HasContent && isOnHosts && !m.IsUsedInCheckout && !m.IsInsideData
 }
 
 // Decide returns the mount with its State and NeedsAnswer.
