@@ -24,7 +24,7 @@ func validateIntent(verb netstate.Verb, i netstate.Intent) error {
 	case netstate.Allow:
 		return errors.Join(validateName(i.From), validateName(i.Link))
 	case netstate.Trace, netstate.Inbound, netstate.Confine, netstate.Loopback, netstate.Separate, netstate.Guard, netstate.Bound, netstate.Encrypting,
-		netstate.Meter, netstate.Relay, netstate.Isolate, netstate.Count:
+		netstate.Meter, netstate.Relay, netstate.Isolate, netstate.ServeDHCP, netstate.Count:
 		return validateName(i.Link)
 	case netstate.Sender:
 		return validateSender(i)

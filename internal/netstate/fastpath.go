@@ -92,7 +92,7 @@ func (i Intent) Clearance() Clearance {
 	switch i.Kind {
 	case Inbound, Confine, Allow, Loopback, Hairpin, Masquerade, Publish, Open, FilterClients, AllowClients, FilterProxy, AllowProxy, Covered: // these affect only the host's and routed traffic
 		return ClearAll
-	case Guard, Bound, Sender: // the fast path checks sources itself
+	case Guard, Bound, Sender, ServeDHCP: // the fast path checks sources itself
 		return ClearAll
 	case Tunneled, Admit, Meter, Relay: // these affect only outer packets, and frames sent back into their tunnel
 		return ClearAll

@@ -131,6 +131,8 @@ const (
 	// not drop frames that were sent to the host and then DNATed back to the same bridge. The kernel's port isolation
 	// (Link.Isolated) would drop those too, because with br_netfilter they are bridged instead of routed.
 	Isolate IntentKind = "isolate"
+	// ServeDHCP lets the bridge port Intent.Link send a DHCP server's replies through the gateway, although it has a Bound rule.
+	ServeDHCP IntentKind = "dhcp"
 	// LocalGateway keeps a gateway that every host of an overlay network has apart from the tunnel Intent.Link, so that
 	// each host serves only its own containers. One such rule has the gateway's MAC address in Intent.MAC: it drops
 	// frames between the tunnel and the host itself. One more for each of the gateway's IP addresses, in Intent.Source,
@@ -175,7 +177,7 @@ const MostPolicies = 4096
 // are always implemented in nftables, whichever firewall backend is in use.
 func (i Intent) Guards() bool {
 	switch i.Kind {
-	case Trace, Guard, Bound, Sender, Count, Tunneled, Admit, Encrypting, Meter, Relay, Isolate, LocalGateway:
+	case Trace, Guard, Bound, Sender, Count, Tunneled, Admit, Encrypting, Meter, Relay, Isolate, ServeDHCP, LocalGateway:
 		return true
 	}
 	return false
@@ -267,7 +269,7 @@ type PortUse struct {
 func (Intent) object() {}
 
 // Is6 reports whether the rule applies to IPv6. The kinds Allow, Separate, Loopback, Guard, Bound, Tunneled,
-// Encrypting, Relay and Isolate apply to both families, and report false.
+// Encrypting, Relay, Isolate and ServeDHCP apply to both families, and report false.
 func (i Intent) Is6() bool {
 	address := cmp.Or(i.Target, i.Prefix.Addr(), i.Source)
 	return i.IPv6 || address.Is6()
@@ -291,7 +293,7 @@ func (i Intent) String() string {
 		return fmt.Sprintf("confine %s %s", family(i.IPv6), i.Link)
 	case Allow:
 		return fmt.Sprintf("allow %s to %s", i.From, i.Link)
-	case Trace, Loopback, Separate, Guard, Bound, Encrypting, Meter, Relay, Isolate:
+	case Trace, Loopback, Separate, Guard, Bound, Encrypting, Meter, Relay, Isolate, ServeDHCP:
 		return fmt.Sprintf("%s %s", i.Kind, i.Link)
 	case Sender:
 		return fmt.Sprintf("sender %s %s %s", i.Link, i.MAC, i.Source)

@@ -41,6 +41,7 @@ func intents() []netstate.Intent {
 		{Kind: netstate.LocalGateway, Link: "vx-1", MAC: netstate.MAC{2, 0, 0, 0, 0, 1}},
 		{Kind: netstate.LocalGateway, Link: "vx-1", Source: address("fd00::1")},
 		{Kind: netstate.Isolate, Link: "veth1"},
+		{Kind: netstate.ServeDHCP, Link: "veth1"},
 		{Kind: netstate.Count, Link: "br-1", MAC: netstate.MAC{2, 0, 0, 0, 0, 1}, Account: 1<<32 - 1},
 		{Kind: netstate.Egress, Link: "veth1", Place: 3, PolicyNumber: 7},
 		{Kind: netstate.Enforce, PolicyNumber: 7},

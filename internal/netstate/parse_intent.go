@@ -53,7 +53,7 @@ func (p *intentParser) intent(kind IntentKind) Intent {
 		i.From = p.next()
 		p.word("to")
 		i.Link = p.next()
-	case Trace, Loopback, Separate, Guard, Bound, Encrypting, Meter, Relay, Isolate:
+	case Trace, Loopback, Separate, Guard, Bound, Encrypting, Meter, Relay, Isolate, ServeDHCP:
 		i.Link = p.next()
 	case Sender:
 		i.Link, i.MAC, i.Source = p.next(), p.mac(), p.address()

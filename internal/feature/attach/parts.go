@@ -178,7 +178,7 @@ func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error)
 
 // sendersAcross returns the anti-spoofing exceptions that let an endpoint send from the addresses of the sandbox's other
 // endpoints, and from its foreign addresses. They are needed because replies from any of the sandbox's addresses leave
-// through the endpoint with the default route.
+// through the endpoint with the default route. So do the replies of a DHCP server with a published port.
 func sendersAcross(ep *cnm.Endpoint, parts []netstate.Part, members []*cnm.Endpoint, foreign []netip.Addr) []netstate.Intent {
 	var addresses []netip.Addr
 	for _, other := range members {
@@ -194,12 +194,24 @@ func sendersAcross(ep *cnm.Endpoint, parts []netstate.Part, members []*cnm.Endpo
 			if intent.Kind != netstate.Bound {
 				continue
 			}
+			if slices.ContainsFunc(members, publishesDHCP) {
+				out = append(out, netstate.Intent{Kind: netstate.ServeDHCP, Link: intent.Link})
+			}
 			for _, address := range addresses {
 				out = append(out, netstate.Intent{Kind: netstate.Sender, Link: intent.Link, MAC: ep.MAC, Source: address})
 			}
 		}
 	}
 	return out
+}
+
+// publishesDHCP reports whether an endpoint publishes the port of a DHCP server (RFC 2131 section 4.1, RFC 8415 section 7.2).
+func publishesDHCP(ep *cnm.Endpoint) bool {
+	const portIPv4, portIPv6 = 67, 547
+	return slices.ContainsFunc(slices.Concat(ep.Published, ep.IngressPorts), func(b cnm.PortBinding) bool {
+		covers := func(port uint16) bool { return b.Port <= port && port <= max(b.Port, b.PortEnd) }
+		return netstate.Protocol(b.Protocol) == netstate.UDP && (covers(portIPv4) || covers(portIPv6))
+	})
 }
 
 // waiting rewrites the desired kernel state so that the links meant for the given namespace are created on the host

@@ -87,7 +87,7 @@ func elementOf(i netstate.Intent) (element, error) {
 		}
 	case netstate.Isolate:
 		e.set, e.item.Key = setIsolate, linkName(i.Link)
-	case netstate.Guard, netstate.Bound, netstate.Encrypting, netstate.Meter:
+	case netstate.Guard, netstate.Bound, netstate.Encrypting, netstate.Meter, netstate.ServeDHCP:
 		e.set, e.item.Key = string(i.Kind), linkName(i.Link) // these sets have the same name as the rule's Kind
 	case netstate.Sender:
 		e.set, e.item.Key = setSender+suffix, join(linkName(i.Link), i.MAC[:], i.Source.AsSlice())

@@ -25,6 +25,8 @@ const (
 	setRelay      = "relay"      // bridge ports that frames may both enter and leave by; the key is the port's name twice
 	// setIsolate holds the bridge ports that may reach each other only through the host.
 	setIsolate = "isolated"
+	// setDHCP holds the bridge ports whose container has published a DHCP server's port.
+	setDHCP = string(netstate.ServeDHCP)
 )
 
 // Names of the regular (non-base) chains in the anti-spoofing tables.
@@ -129,7 +131,7 @@ func (o Options) senders() layout {
 		table: &nftables.Table{Name: o.Table + guardSuffix, Family: nftables.TableFamilyBridge},
 		shapes: []setShape{
 			{name: setBound, key: types(nftables.TypeIFName)}, {name: setRelay, key: types(nftables.TypeIFName, nftables.TypeIFName)},
-			{name: setIsolate, key: types(nftables.TypeIFName)},
+			{name: setIsolate, key: types(nftables.TypeIFName)}, {name: setDHCP, key: types(nftables.TypeIFName)},
 		},
 	}
 	for _, f := range families() {
@@ -160,12 +162,13 @@ func (o Options) senders() layout {
 func isolated() rule {
 	return static("drop frames between isolated ports, except hairpin NAT",
 		meta(expr.MetaKeyIIFNAME, register1), inSet(setIsolate), meta(expr.MetaKeyOIFNAME, register1), inSet(setIsolate),
-		notForHost(), drop())
+		meta(expr.MetaKeyPKTTYPE, register1), differs(unix.PACKET_HOST), drop())
 }
 
-// notForHost matches the frames that are not sent to the bridge's own MAC address, as those for the gateway are.
-func notForHost() match {
-	return all(meta(expr.MetaKeyPKTTYPE, register1), differs(unix.PACKET_HOST))
+// publishedDHCP returns the rule that accepts the replies of a DHCP server with a published port, if they are sent to the gateway.
+func publishedDHCP(port uint16) rule {
+	return static("accept a published DHCP server's replies through the gateway", transport(), equals(byte(netstate.UDP)), fromTransportPort(port),
+		meta(expr.MetaKeyPKTTYPE, register1), equals(unix.PACKET_HOST), meta(expr.MetaKeyIIFNAME, register1), inSet(setDHCP), accept())
 }
 
 // relayedHops is the TTL that a host writes into a packet when it relays the packet to another host. Only packets with a
@@ -238,14 +241,16 @@ func checkedIPv4() chain {
 	network := &expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: families()[0].destination, Len: 1, DestRegister: register1}
 	return chain{name: chainIPv4, rules: []rule{
 		static("drop packets to the host's loopback", match{network}, equals(127), drop()),
-		static("drop DHCP server replies to other containers", transport(), equals(byte(netstate.UDP)), fromTransportPort(portDHCPServer), notForHost(), drop()),
+		publishedDHCP(portDHCPServer),
+		static("drop DHCP server replies", transport(), equals(byte(netstate.UDP)), fromTransportPort(portDHCPServer), drop()),
 		static("drop ICMP redirects", transport(), equals(unix.IPPROTO_ICMP), transportByte(0), equals(icmpRedirect), drop()),
 	}}
 }
 
 func checkedIPv6() chain {
 	return chain{name: chainIPv6, rules: []rule{
-		static("drop DHCP server replies to other containers", transport(), equals(byte(netstate.UDP)), fromTransportPort(portDHCPv6Server), notForHost(), drop()),
+		publishedDHCP(portDHCPv6Server),
+		static("drop DHCP server replies", transport(), equals(byte(netstate.UDP)), fromTransportPort(portDHCPv6Server), drop()),
 		static("drop router advertisements", icmp6(icmp6Router), drop()),
 		static("drop ICMP redirects", icmp6(icmp6Redirect), drop()),
 		static("drop neighbour advertisements for addresses of others", icmp6(icmp6Neighbour), sender(etherSource, ndTarget()), notInSet(setTarget), drop()),
