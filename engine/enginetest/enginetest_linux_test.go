@@ -131,8 +131,9 @@ func TestCommandsRunOnTheirHost(t *testing.T) {
 
 func TestNothingIsLeftBehind(t *testing.T) {
 	dir := t.TempDir()
-	t.Setenv("TMPDIR", must(os.MkdirTemp("", "")))
-	t.Cleanup(func() { _ = os.RemoveAll(os.TempDir()) })
+	temporary := must(os.MkdirTemp("", ""))
+	t.Setenv("TMPDIR", temporary)
+	t.Cleanup(func() { _ = os.RemoveAll(temporary) })
 	mounts := string(must(os.ReadFile("/proc/self/mountinfo")))
 
 	// The pipe reports its end only when the process that the command has left in the background is gone.

@@ -101,17 +101,6 @@ func (w *noteWriter) results() (acknowledged []string, failures []error) {
 	return slices.Clone(w.acknowledged), slices.Clone(w.failures)
 }
 
-// takeFailures returns the failures so far, and forgets them.
-func (w *noteWriter) takeFailures() []error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-
-	failures := w.failures
-	w.failures = nil
-
-	return failures
-}
-
 // awaitSuccess waits until several new requests in a row have succeeded.
 func (w *noteWriter) awaitSuccess(t *testing.T) {
 	t.Helper()

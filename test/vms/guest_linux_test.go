@@ -125,7 +125,10 @@ func wantEcho(t *testing.T, from *engine.Container, name string) {
 	sent := make([]byte, 4<<20)
 	_, _ = rand.Read(sent)
 
-	response := fixture.Must[*http.Response](t)(clientIn(from).Post("http://"+name+"/bulk", "", bytes.NewReader(sent)))
+	response, err := clientIn(from).Post("http://"+name+"/bulk", "", bytes.NewReader(sent))
+	if err != nil {
+		t.Fatal(err)
+	}
 	defer response.Body.Close() //nolint:errcheck // only read
 	if got, err := io.ReadAll(response.Body); !bytes.Equal(got, sent) {
 		t.Errorf("%d of %d bytes came back: %v", len(got), len(sent), err)

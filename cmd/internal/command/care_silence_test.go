@@ -16,7 +16,7 @@ func TestDoctorGivesUpOnASilentDaemon(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer listener.Close()
+	t.Cleanup(func() { _ = listener.Close() })
 
 	c, err := client.New("tcp://" + listener.Addr().String())
 	if err != nil {

@@ -141,7 +141,11 @@ func (d *Docker) route(r *http.Request) (*http.Response, error) {
 		return reply, err
 	}
 
-	// The other paths have the form /KIND/REFERENCE/ACTION.
+	return d.routeObjectRequest(r, route)
+}
+
+// routeObjectRequest handles the paths of the form /KIND/REFERENCE/ACTION, and refuses all others.
+func (d *Docker) routeObjectRequest(r *http.Request, route string) (*http.Response, error) {
 	kind, rest, _ := strings.Cut(strings.TrimPrefix(route, "/"), "/")
 	reference, action, _ := strings.Cut(rest, "/")
 	hasAction := action != "" || r.Method == http.MethodDelete // a removal has none in its path

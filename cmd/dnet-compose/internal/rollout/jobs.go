@@ -74,8 +74,8 @@ func (e *Executor) describeJobGuard(h *fleet.Host, services []string) agent.JobG
 // resumeAfterJob follows a failure. It starts the containers again that were stopped for a job and have no successor, by the same
 // rule as the hosts' guards. The result is text to add to the command's error.
 func (e *Executor) resumeAfterJob(ctx context.Context) (outcome error) {
-	if ctx.Err() != nil { // the guards take over
-		return nil
+	if ctx.Err() != nil {
+		return nil //nolint:nilerr // after an interruption, the guards take over
 	}
 
 	var resumed []string
