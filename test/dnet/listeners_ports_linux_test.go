@@ -62,6 +62,7 @@ func listeningDirectories() map[string]string {
 		"cmd/internal/setup":                  "checks that a port is free, and closes it",
 		"internal/feature/dns":                "DNS, which has no credentials",
 		"internal/kernel":                     "DNS inside containers, and published ports",
+		"engine":                              "a program's own listeners inside its containers",
 		"cmd/proxy":                           "published ports",
 		"portmapper":                          "published ports",
 		"internal/swarm/networkdb":            "Docker's gossip, with the swarm's keys",
