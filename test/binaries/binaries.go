@@ -87,7 +87,7 @@ func raceEnabled() bool {
 func All() []string {
 	return []string{
 		"dnet", "dnetd", "dnet-compose", "dnet-store", "dnet-wireguard", "dnet-relay", "dnet-hook", "libnetwork-setkey",
-		"dnet-netavark", "dnet-cni", "dnet-cni-client", "dnet-swarm", "cnitool", "cri",
+		"dnet-netavark", "dnet-cni", "dnet-cni-client", "dnet-swarm", "cnitool", "cri", "confine",
 	}
 }
 
@@ -164,6 +164,8 @@ func source(name string) (module, pkg string) {
 		return "swarm", "."
 	case "libnetwork-setkey":
 		return ".", "./cmd/dnet-hook"
+	case "confine":
+		return ".", "./examples/confine"
 	case "cri":
 		return "test/cri", "."
 	case "cnitool":

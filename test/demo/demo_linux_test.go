@@ -53,6 +53,14 @@ func needRuntimes(t *testing.T) {
 	}
 }
 
+// buildPrograms returns the directory of the programs that the demo runs.
+func buildPrograms(t *testing.T) string {
+	t.Helper()
+	binaries.Dir(t, "confine")
+
+	return binaries.Dir(t)
+}
+
 // start starts the demo, and checks at the end of the test that it has left nothing behind.
 func start(t *testing.T, programs string, env ...string) *demo {
 	t.Helper()
@@ -162,7 +170,7 @@ func (d *demo) end(t *testing.T, status int, action func() error) {
 }
 
 func TestDemoKeepsItsHosts(t *testing.T) {
-	d := start(t, binaries.Dir(t), "KEEP=1")
+	d := start(t, buildPrograms(t), "KEEP=1")
 	d.await(t, "host3: sudo ")
 	t.Run("Compose", func(t *testing.T) {
 		needRuntimes(t)
@@ -193,7 +201,7 @@ func TestDemoKeepsItsHosts(t *testing.T) {
 }
 
 func TestInterruptedDemo(t *testing.T) {
-	d := start(t, binaries.Dir(t))
+	d := start(t, buildPrograms(t))
 	d.await(t, "$ dnet cluster join")
 	d.end(t, 130, func() error { return syscall.Kill(-d.Process.Pid, syscall.SIGINT) })
 }
@@ -201,7 +209,7 @@ func TestInterruptedDemo(t *testing.T) {
 func TestInterruptedUpdate(t *testing.T) {
 	kerneltest.NeedLong(t)
 	needRuntimes(t)
-	d := start(t, binaries.Dir(t))
+	d := start(t, buildPrograms(t))
 	d.await(t, "host1 gets version 2")
 	d.end(t, 130, func() error { return syscall.Kill(-d.Process.Pid, syscall.SIGINT) })
 }
@@ -213,7 +221,7 @@ func TestDemoWithoutDocker(t *testing.T) {
 	// dnet setup recognises Docker 28 by this flag in dockerd's help.
 	const dockerd = "#!/bin/sh\ncase $1 in --version | --help) echo --ip-forward-no-drop ;; *) echo no cgroups here; exit 1 ;; esac\n"
 	check(t, os.WriteFile(filepath.Join(docker, "dockerd"), []byte(dockerd), 0o755))
-	d := start(t, binaries.Dir(t), "LIBNETWORK_DOCKER="+docker, "LIBNETWORK_COMPOSE="+docker)
+	d := start(t, buildPrograms(t), "LIBNETWORK_DOCKER="+docker, "LIBNETWORK_COMPOSE="+docker)
 	check(t, <-d.ended)
 	if !regexp.MustCompile(`# LEFT OUT: .*\nno cgroups here\n+# Every other check has passed`).MatchString(d.log.String()) {
 		t.Error("the demo does not say why it leaves Docker out")
@@ -225,7 +233,7 @@ func TestDemoWithoutDocker(t *testing.T) {
 func TestDemoNoticesPlainText(t *testing.T) {
 	kerneltest.NeedLong(t)
 	programs := t.TempDir()
-	check(t, os.CopyFS(filepath.Join(programs, "real"), os.DirFS(binaries.Dir(t))))
+	check(t, os.CopyFS(filepath.Join(programs, "real"), os.DirFS(buildPrograms(t))))
 	wrapper := "#!/bin/sh\n[ \"$1 $2\" != 'network create' ] || set -- \"$@\" --encrypt=false\nexec \"${0%/*}/real/dnet\" \"$@\"\n"
 	check(t, os.WriteFile(filepath.Join(programs, "dnet"), []byte(wrapper), 0o755))
 	d := start(t, programs)
