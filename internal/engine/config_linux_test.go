@@ -57,6 +57,10 @@ func samples(of reflect.Type) []reflect.Value {
 
 func TestEachSettingAlone(t *testing.T) {
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[engine.Config]()) {
+		if !field.IsExported() { // not a setting
+			continue
+		}
+
 		for _, value := range samples(field.Type) {
 			t.Run(fmt.Sprint(field.Name, "=", value), func(t *testing.T) {
 				t.Parallel()
