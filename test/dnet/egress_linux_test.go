@@ -62,5 +62,5 @@ func TestRunWithAllowList(t *testing.T) {
 	m.says(`"name=vault:80/tcp"`, "why", "job", "vault:80")
 	m.says("its allow-list does not allow "+vault, "why", "job", vault+":80")
 	m.says(`"example.org:443/tcp"`, "why", "job", "example.org:443")
-	m.says("job -> vault:80  dropped by (allow-list)", "flows")
+	m.says("job -> vault:80 dropped by (allow-list)", "flows")
 }
