@@ -1,4 +1,4 @@
-// Confine runs a command in a sandbox that reaches only one destination, and prints the connections that were denied. It needs
+// Command confine runs a job in a sandbox that reaches only one destination, and prints the denied connections. It needs
 // root, but no daemon. The command keeps root's privileges; docs/library/sandboxes.md shows how to drop them.
 //
 // Usage:
