@@ -100,7 +100,7 @@ func (s releaseScenario) play(t *testing.T, plain, ours *releaser) {
 		time.Sleep(afterCommand)
 	}
 
-	if s.version != "" {
+	if s.version != "" && !s.mayBreakPlain {
 		plain.awaitVersion(s.version) // its command has not waited
 	}
 }
@@ -123,6 +123,10 @@ func (s releaseScenario) judge(t *testing.T, plain, ours *releaser) {
 
 	if s.version == "" { // plain Compose leaves the site down
 		s.version = "1"
+	} else if s.mayBreakPlain {
+		if ours.err != nil {
+			t.Errorf("dnet compose fails: %v", ours.err)
+		}
 	} else if !plain.awaitVersion(s.version) {
 		t.Fatalf("the scenario does not work with plain Compose:\n%s", plain.output)
 	} else if lost := plain.listLostNotes(); len(lost) > 0 {

@@ -17,6 +17,8 @@ type releaseScenario struct {
 	version string
 	// isLossless is true if dnet compose must lose no request of a patient client, whatever plain Compose loses.
 	isLossless bool
+	// mayBreakPlain is true if plain Compose sometimes leaves the site down. dnet compose must still succeed.
+	mayBreakPlain bool
 }
 
 const (
@@ -37,7 +39,7 @@ func listReleaseScenarios() []releaseScenario {
 		{name: "database", db: dbCheck, commands: []string{"DB=2 compose up -d"}, version: "1", isLossless: true},
 		{name: "proxy", commands: []string{"PROXY=2 compose up -d"}, version: "1", isLossless: true},
 		// Plain Compose restarts all containers at once, and sometimes leaves the site down.
-		{name: "restart", db: dbCheck, commands: []string{"compose restart"}, isLossless: true},
+		{name: "restart", db: dbCheck, commands: []string{"compose restart"}, version: "1", isLossless: true, mayBreakPlain: true},
 		{name: "proxy and application", commands: []string{"TAG=2 PROXY=2 compose up -d"}, version: "2", isLossless: true},
 		{name: "application and database", db: dbCheck, commands: []string{"TAG=2 DB=2 compose up -d"}, version: "2", isLossless: true},
 		{name: "all three", db: dbCheck, commands: []string{"TAG=2 DB=2 PROXY=2 compose up -d"}, version: "2", isLossless: true},
