@@ -102,6 +102,11 @@ func TestSidecarFollowsItsOwner(t *testing.T) {
 		s.succeeds("up", "updated web in")
 		s.cycled("host1 stops web")
 		s.succeeds("up", "changed: none")
+
+		s.succeeds("down vpn")
+		if count := s.countRunning("web"); count != 0 {
+			s.t.Errorf("%d sidecars run after their owner was removed", count)
+		}
 	})
 }
 

@@ -84,18 +84,23 @@ func TestUnhealthyContainerIsSparedUntilItListens(t *testing.T) {
 }
 
 func TestUpBuildsARolledBackService(t *testing.T) {
-	withSite(t, func(s *fakeSite) {
-		s.place("services: {web: {image: app, build: ., pull_policy: never}}", "host1")
-		s.succeeds("up")
-		s.succeeds("up --build")
-		s.succeeds("rollback")
+	for _, between := range [][]string{nil, {"down"}, {"down", "down"}} {
+		withSite(t, func(s *fakeSite) {
+			s.place("services: {web: {image: app, build: ., pull_policy: never}}", "host1")
+			s.succeeds("up")
+			s.succeeds("up --build")
+			s.succeeds("rollback")
 
-		for _, builds := range []bool{true, false} {
-			if s.succeeds("up"); slices.Contains(s.log, "host1 builds app") != builds {
-				s.t.Errorf("up has done %q", s.log)
+			for _, builds := range []bool{true, false} {
+				for _, line := range between {
+					s.succeeds(line)
+				}
+				if s.succeeds("up"); slices.Contains(s.log, "host1 builds app") != builds {
+					s.t.Errorf("after %q, up has done %q", between, s.log)
+				}
 			}
-		}
-	})
+		})
+	}
 }
 
 // writeAllVolumes has the containers of all hosts write to their volumes.

@@ -60,7 +60,7 @@ func (e *Executor) forgetVersions(ctx context.Context, action plan.ForgetVersion
 	})
 
 	if store := e.Store; store.IsWritable() && len(store.Record.Services) > 0 {
-		store.Record.Forget(store.Record.ListServices())
+		store.Record.ForgetAll()
 		errs = append(errs, store.Save(ctx))
 	}
 
