@@ -90,8 +90,9 @@ type Firewall interface {
 	// does nothing without br_netfilter.
 	Track(ctx context.Context, namespace string, addresses []netip.Addr, isNeighbour func(netip.Addr) bool) error
 	// EndOutbound ends those connections that a container has opened from its addresses, and whose destination the filter
-	// selects. It resets TCP sockets, and deletes the host's conntrack entries.
-	EndOutbound(ctx context.Context, namespace string, addresses []netip.Addr, isDenied netstate.DestinationFilter) error
+	// selects. It resets TCP sockets, and deletes the host's conntrack entries and the flows recorded for the links, which are
+	// the container's bridge ports.
+	EndOutbound(ctx context.Context, namespace string, links []string, addresses []netip.Addr, isDenied netstate.DestinationFilter) error
 	// ConnectionLimit returns the limit on each container's connections (see [netstate.Count]), and how many packets
 	// were dropped for exceeding it. It returns Unsupported if the kernel cannot enforce the limit.
 	ConnectionLimit(ctx context.Context) (netstate.ConnectionLimit, error)

@@ -12,7 +12,7 @@ import (
 
 // EndOutbound implements Firewall. It resets the sockets first, so that their RSTs still pass the firewall and reach the
 // servers. Deleting the conntrack entries then stops the other protocols.
-func (f *firewall) EndOutbound(ctx context.Context, namespace string, addresses []netip.Addr, isDenied netstate.DestinationFilter) error {
+func (f *firewall) EndOutbound(ctx context.Context, namespace string, links []string, addresses []netip.Addr, isDenied netstate.DestinationFilter) error {
 	var tracker *conntrack.Conn
 	if err := f.inside(func() (err error) { tracker, err = conntrack.Dial(); return err }); err != nil {
 		return err
@@ -49,7 +49,17 @@ func (f *firewall) EndOutbound(ctx context.Context, namespace string, addresses 
 
 	_, forgetErr := tracker.Opened(ctx, addresses, func(c conntrack.Connection) bool { return isDenied(netstate.Protocol(c.Protocol), c.To) })
 	f.h.flowCache.invalidate()
-	return errors.Join(err, resetErr, guestErr, forgetErr)
+	return errors.Join(err, resetErr, guestErr, forgetErr, f.forgetBridged(ctx, links, isDenied))
+}
+
+// forgetBridged stops the flows between neighbours, which conntrack misses without br_netfilter.
+func (f *firewall) forgetBridged(ctx context.Context, links []string, isDenied netstate.DestinationFilter) error {
+	own, err := f.egressFilter(ctx)
+	if err != nil {
+		return err
+	}
+
+	return own.ForgetHeard(links, isDenied)
 }
 
 // listOutbound returns the TCP sockets that the calling thread's namespace has connected from the addresses to elsewhere, and

@@ -239,6 +239,63 @@ func TestSetEgressResetsConnections(t *testing.T) {
 	}
 }
 
+func TestSetEgressEndsFlowsToNeighbours(t *testing.T) {
+	for _, brNetfilter := range []string{"0", "1"} {
+		t.Run("br_netfilter="+brNetfilter, func(t *testing.T) {
+			s := newSite(t, "")
+			fixture.Run(t, s.Host, "sysctl", "-q", "net.bridge.bridge-nf-call-iptables="+brNetfilter, "net.bridge.bridge-nf-call-ip6tables="+brNetfilter)
+			db, job := s.add("db", "db"), s.add("job", "job", engine.WithEgress("name=db"))
+
+			dial := func(from, to *engine.Container, port uint16) (flows []net.Conn) {
+				for _, address := range to.Addresses() {
+					conn := fixture.Must[net.Conn](t)(from.DialContext(t.Context(), "udp", netip.AddrPortFrom(address, port).String()))
+					t.Cleanup(func() { _ = conn.Close() })
+					fixture.OK(t, echo(conn))
+					flows = append(flows, conn)
+				}
+				return flows
+			}
+			ended, kept := dial(job, db, 90), append(dial(job, db, 80), dial(db, job, 90)...)
+
+			s.setList(job, "name=db:80/udp")
+			for _, conn := range ended {
+				_ = conn.SetDeadline(time.Now().Add(silence))
+				_, _ = io.Copy(io.Discard, conn) // the rest of the earlier answer
+
+				_ = conn.SetDeadline(time.Now().Add(silence))
+				_, _ = conn.Write([]byte{1})
+				if _, err := conn.Read(make([]byte, 100)); err == nil {
+					t.Errorf("the flow to %s continues", conn.RemoteAddr())
+				}
+			}
+			for _, conn := range kept {
+				if err := echo(conn); err != nil {
+					t.Errorf("%s: %v", conn.RemoteAddr(), err)
+				}
+			}
+		})
+	}
+}
+
+func TestAllowListRefusesNamesBehindAnotherGateway(t *testing.T) {
+	s := newSite(t, "")
+	ctx, names := t.Context(), engine.WithEgress("pypi.org:443")
+	job := s.add("job", "job", names)
+
+	for _, n := range []*engine.Network{
+		fixture.Must[*engine.Network](t)(s.engine.EnsureNetwork(ctx, "lan", engine.WithOption("com.docker.network.bridge.inhibit_ipv4", "true"))),
+		fixture.Must[*engine.Network](t)(s.engine.EnsureNetwork(ctx, "routed", engine.WithSubnet("10.77.0.0/24"), engine.WithOption("DefaultGatewayIPv4", "10.77.0.254"))),
+	} {
+		_, addErr := s.engine.AddContainer(ctx, "new", names, engine.WithNetwork(n))
+		byAddress := fixture.Must[*engine.Container](t)(s.engine.AddContainer(ctx, "on-"+n.Name, engine.WithEgress(other4), engine.WithNetwork(n)))
+		for i, err := range []error{addErr, job.Connect(ctx, n), byAddress.SetEgress(ctx, "pypi.org:443")} {
+			if !errors.Is(err, engine.Unsupported) || !strings.Contains(err.Error(), "is not this host") {
+				t.Errorf("%s, call %d: got %v, want a refusal for the gateway", n.Name, i, err)
+			}
+		}
+	}
+}
+
 func TestAllowListRefusesWhatItCannotFilter(t *testing.T) {
 	s := newSite(t, "")
 	ctx := t.Context()

@@ -176,6 +176,29 @@ func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error)
 	return append(out, sandboxPart), nil
 }
 
+// OutsideGateway returns a gateway of the endpoint that is not an address of this host in the endpoint's network, such as a
+// router behind the bridge. It returns the zero Addr if there is none.
+func (f *Feature) OutsideGateway(v *cnm.View, ep *cnm.Endpoint) (netip.Addr, error) {
+	parts, err := f.drivers.NetworkParts(v, v.Network(ep.NetworkID))
+	if err != nil {
+		return netip.Addr{}, err
+	}
+
+	var own []netip.Addr
+	for _, part := range parts {
+		for _, address := range part.Addrs {
+			own = append(own, address.Prefix.Addr())
+		}
+	}
+
+	for _, gateway := range []netip.Addr{ep.Gateway4, ep.Gateway6} {
+		if gateway.IsValid() && !slices.Contains(own, gateway) {
+			return gateway, nil
+		}
+	}
+	return netip.Addr{}, nil
+}
+
 // sendersAcross returns the anti-spoofing exceptions that let an endpoint send from the addresses of the sandbox's other
 // endpoints, and from its foreign addresses. They are needed because replies from any of the sandbox's addresses leave
 // through the endpoint with the default route. So do the replies of a DHCP server with a published port.

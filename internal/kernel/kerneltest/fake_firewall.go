@@ -187,6 +187,6 @@ func (fakeFirewall) ConnectionLimit(context.Context) (netstate.ConnectionLimit, 
 func (fakeFirewall) Tracked(context.Context, int) (map[netip.Addr]int, error) { return nil, nil }
 
 // EndOutbound does nothing, because the fake has no connections.
-func (fakeFirewall) EndOutbound(context.Context, string, []netip.Addr, netstate.DestinationFilter) error {
+func (fakeFirewall) EndOutbound(context.Context, string, []string, []netip.Addr, netstate.DestinationFilter) error {
 	return nil
 }

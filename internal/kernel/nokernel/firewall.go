@@ -37,7 +37,7 @@ func (firewall) Track(context.Context, string, []netip.Addr, func(netip.Addr) bo
 	return noFirewall()
 }
 
-func (firewall) EndOutbound(context.Context, string, []netip.Addr, netstate.DestinationFilter) error {
+func (firewall) EndOutbound(context.Context, string, []string, []netip.Addr, netstate.DestinationFilter) error {
 	return noFirewall()
 }
 

@@ -1,6 +1,7 @@
 package egress
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,7 +68,7 @@ func (f *Feature) checkList(ctx context.Context, before, after *cnm.View, c *cnm
 	}
 
 	if i := slices.IndexFunc(sb.AllowList.Egress.Allow, cnm.Destination.NeedsNameCheck); i >= 0 {
-		if err := f.CanCheckServerNames(ctx); err != nil {
+		if err := cmp.Or(f.CanCheckServerNames(ctx), f.checkGateways(after, sb)); err != nil {
 			return fmt.Errorf("container %q: its allow-list has the name %q, but %w; allow addresses instead", sb.Called(), sb.AllowList.Egress.Allow[i], err)
 		}
 	}
@@ -90,6 +91,22 @@ func (f *Feature) checkList(ctx context.Context, before, after *cnm.View, c *cnm
 	if len(problems) > 0 {
 		return cnm.E("", cnm.Unsupported, errors.New(describe(sb, cnm.Confinement{List: sb.AllowList}, problems[0])))
 	}
+	return nil
+}
+
+// checkGateways returns an error if a gateway of the container is not this host. Frames to such a gateway stay on the bridge,
+// where server names are checked only while br_netfilter is on, and any program may turn that off.
+func (f *Feature) checkGateways(v *cnm.View, sb *cnm.Sandbox) error {
+	for _, ep := range v.Members(sb.ID) {
+		gateway, err := f.Attach.OutsideGateway(v, ep)
+		if err != nil {
+			return err
+		}
+		if gateway.IsValid() {
+			return cnm.E("", cnm.Unsupported, fmt.Errorf("server names cannot be checked on network %q, whose gateway %s is not this host", v.Network(ep.NetworkID).Name, gateway))
+		}
+	}
+
 	return nil
 }
 

@@ -52,7 +52,7 @@ func (f *Feature) PrepareReset(sandboxID string) (reset func(context.Context) er
 		for _, ep := range v.Members(sandboxID) {
 			addresses = append(addresses, cnm.Addresses(ep)...)
 		}
-		return f.Firewall.EndOutbound(ctx, sb.Namespace.Path, addresses, isDenied)
+		return f.Firewall.EndOutbound(ctx, sb.Namespace.Path, c.rules().links, addresses, isDenied)
 	}
 }
 
