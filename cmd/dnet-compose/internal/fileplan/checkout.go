@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 )
 
-// This file has the checks and the printed commands for a relocated checkout, whose paths and users mean nothing on the hosts.
+// This file contains the checks and the printed commands for a relocated checkout, whose paths and users mean nothing on the hosts.
 
 // planReaderChecks plans a CheckReaders for each service that mounts private files on a host. In the checkout, such a
 // file belongs to the developer, who may be the container's user. Its copy does not.
@@ -46,7 +46,7 @@ func (p *Planner) allowReadCommand(h *survey.Facts, path string) string {
 	return lists.CommandLine("chmod", "-R", "a+rX", p.project.LocalPath(path))
 }
 
-// refuseUncopiedData refuses the command because a host lacks paths that the checkout contains, and that dnet never copies.
+// refuseUncopiedData refuses the command because some of the checkout's paths are missing on a host, and dnet never copies them.
 func (p *Planner) refuseUncopiedData(h *survey.Facts, paths []string) {
 	text := fmt.Sprintf("%s lacks %s; dnet copies no path outside the project's directory or inside a service's data, "+
 		"and a writable mount of the whole project only with Git", h.Name, summarizePaths(paths))

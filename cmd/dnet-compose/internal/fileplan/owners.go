@@ -17,10 +17,10 @@ import (
 // On each host, a directory that compose.hosts names belongs to one project. Two projects there would overwrite each other's
 // files, and start two databases on the same data. Projects that name no directory may share one, but not their data.
 
-// rival is another project that has the project's directory, or a directory above it.
+// rival is another project that claims the project's directory, or a directory above it.
 type rival struct{ project, directory string }
 
-// CheckOwners refuses a directory that belongs to another project. It only warns if both projects have it already.
+// CheckOwners refuses a directory that belongs to another project. It only warns if both projects use it already.
 func (p *Planner) CheckOwners() plan.Plan {
 	var rivals []rival
 	refusedOn := map[rival][]*survey.Facts{}
@@ -58,7 +58,7 @@ func (p *Planner) listClaims(h *survey.Facts) []mounted.Claim {
 	return slices.Concat(h.Ownership.Claims, h.OtherClaims)
 }
 
-// listOwners returns the projects that have the project's directory itself on a host.
+// listOwners returns the projects that claim the project's directory itself on a host.
 func (p *Planner) listOwners(h *survey.Facts) []string {
 	var owners []string
 	for _, claim := range p.listClaims(h) {
@@ -112,7 +112,7 @@ func (p *Planner) refuseDirectory(other rival, hosts []*survey.Facts) {
 	p.RefuseAs(cnm.Conflict, "%s", text)
 }
 
-// findOriginalDirectory returns the directory in which a rival is deployed, if the project's directory only has a copy of its
+// findOriginalDirectory returns the directory in which a rival is deployed, if the project's directory only contains a copy of its
 // OwnersFile, as after "cp -a". Otherwise it returns "".
 func (p *Planner) findOriginalDirectory(other rival) string {
 	isInUse := slices.ContainsFunc(p.Hosts, func(h *survey.Facts) bool { return slices.Contains(h.ListProjectsIn(other.directory), other.project) })

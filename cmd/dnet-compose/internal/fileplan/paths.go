@@ -26,8 +26,8 @@ func (p *Planner) copiesPath(h *survey.Facts, path string) bool {
 	return slices.Contains(p.project.CopiedMounts(p.project.All()), path) && mounted.Copies(p.Files, h.Files, path)
 }
 
-// CheckPaths refuses to let Docker mount an empty directory in the place of files that the plan does not copy.
-// moving has the paths that come along with their services.
+// CheckPaths refuses to let Docker mount an empty directory in the place of files that the plan does not copy. It skips the paths in
+// moving, which move to the host together with their services.
 func (p *Planner) CheckPaths(h *survey.Facts, services, moving []string) plan.Plan {
 	awaited := slices.Concat(moving, p.ListUnanswered())
 
@@ -48,7 +48,7 @@ func (p *Planner) CheckPaths(h *survey.Facts, services, moving []string) plan.Pl
 			} else if slices.Contains(p.project.Checkout.PersonalPaths, path) {
 				p.Refuse("%s is missing on %s; this machine has expanded ~ or .. in the Compose file, and the result means nothing there: "+
 					"write the path that it has on the hosts, or move it into the project", mergeQuoted(path), plan.Merge(lists.Join, h.Name))
-			} else if isMissingLocally || belongsToSystem || p.Untracked[path].State != "" { // a copy from this machine is no remedy
+			} else if isMissingLocally || belongsToSystem || p.Untracked[path].State != "" { // copying it from this machine would not help
 				p.Refuse("%s lacks %s, which service %q mounts; create it there", h.Name, mergeQuoted(path), name)
 			} else {
 				lists.AddOnce(&toCopy, path)
@@ -69,17 +69,16 @@ func (p *Planner) willLackPath(h *survey.Facts, path string, use project.HostPat
 		return false
 	}
 
-	// If the local host lacks the path too, the empty directory that Docker creates is what the user expects.
+	// If the path is missing locally too, the empty directory that Docker creates is what the user expects.
 	isMeantToStartEmpty := p.LocalPaths[path] == survey.Missing && use.Created && !slices.Contains(p.project.Checkout.PersonalPaths, path)
 
-	// checkMissingMount refuses a mount that dnet keeps current, and that is empty in the checkout.
+	// If a mount that dnet copies is now empty in the checkout, checkMissingMount refuses it instead.
 	isCleaned := p.Untracked[path].State == versions.Copied && p.Untracked[path].HasCopies && !p.Untracked[path].HasContent
 
 	return !isMeantToStartEmpty && !isCleaned && !p.copiesPath(h, path) && !slices.Contains(p.listCreated(h, p.Services), path)
 }
 
-// refuseUncopied refuses the command because a host lacks some local paths. The message has the commands that copy
-// them.
+// refuseUncopied refuses the command because some local paths are missing on a host. The message gives the commands that copy them.
 func (p *Planner) refuseUncopied(h *survey.Facts, toCopy []string) {
 	origin := p.FindCheckoutHost()
 	if origin == nil {
@@ -138,7 +137,7 @@ func summarizePaths(paths []string) string {
 	return lists.CommandLine(paths...)
 }
 
-// mergePaths names paths in a refusal that other mounts may share.
+// mergePaths formats paths for a refusal, so that the same refusal for several mounts is printed once.
 func mergePaths(paths []string) plan.Merged { return plan.Merge(summarizePaths, paths...) }
 
 // mergeQuoted is mergePaths for the source of a mount.

@@ -13,7 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// This file words the question and the note about a writable mount in which Git tracks no file. survey.UntrackedMount decides.
+// This file builds the question and the note about a writable mount in which Git tracks no file. The decision is in
+// survey.UntrackedMount.
 
 const copyFlag = "--copy-mount"
 
@@ -29,8 +30,8 @@ func (p *Planner) ListUnanswered() []string {
 	return lists.Filter(lists.SortedKeys(p.Untracked), func(root string) bool { return p.Untracked[root].NeedsAnswer })
 }
 
-// AskAboutMounts returns a plan with a question for each unanswered mount, and with the refusal for a user who cannot answer.
-// moving lists the paths that come along with their services.
+// AskAboutMounts returns a plan with a question for each unanswered mount, and with the refusal to show if the user cannot be asked.
+// It skips the paths in moving, which move to another host together with their services.
 func (p *Planner) AskAboutMounts(moving []string) plan.Plan {
 	roots := lists.Filter(p.ListUnanswered(), func(root string) bool { return !project.BelowAny(root, moving) })
 	if len(roots) == 0 {
@@ -75,7 +76,7 @@ func (p *Planner) listHostsThatMount(root string) (names []string) {
 	return names
 }
 
-// adviseCopy says how to agree to the copying of some mounts, besides those to which the user has agreed already.
+// adviseCopy returns the command or flags that allow dnet to copy the named mounts. It repeats the --copy-mount flags already given.
 func (p *Planner) adviseCopy(names []string) string {
 	names = slices.Concat(lists.Map(p.CopyMounts, p.nameInProject), names)
 	if p.IsOneOff {
@@ -102,8 +103,8 @@ func (p *Planner) checkCopyFlags() {
 	}
 }
 
-// noteLeftOutFiles says in one line for each mount of some services that the checkout's files stay out, because the mount is data.
-// With onlyOnceCopied, it names only single files and the mounts that dnet has copied before.
+// noteLeftOutFiles adds a note for each of the services' mounts that counts as data, and so does not get the checkout's files. With
+// onlyOnceCopied, it notes only single files and the mounts that dnet has copied before.
 func (p *Planner) noteLeftOutFiles(h *survey.Facts, services []string, onlyOnceCopied bool) {
 	for _, root := range lists.SortedKeys(p.Untracked) {
 		mount := p.Untracked[root]

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Ancestry says whether a checkout has a commit.
+// Ancestry says whether a commit is an ancestor of a checkout's HEAD.
 type Ancestry int
 
 // The results of FindCommit.
@@ -18,7 +18,7 @@ const (
 	CommitUnknown Ancestry = iota
 	CommitIncluded
 	CommitMissing
-	// CommitBeyondHistory means that a shallow clone lacks the commit, which may be older than its history.
+	// CommitBeyondHistory means that the commit is not an ancestor in a shallow clone, but may be older than the clone's history.
 	CommitBeyondHistory
 )
 
@@ -54,12 +54,12 @@ func ReadCommit(ctx context.Context, directory string) string {
 	return commit
 }
 
-// openProjectRepository returns the repository that has a project's directory. Its top is empty if there is none.
+// openProjectRepository returns the repository that contains a project's directory. Its field top is empty if there is none.
 func openProjectRepository(directory string) repository {
 	return openRepository(findWorkTree(filepath.Join(Resolve(directory), ".git")), directory) // it looks above the path
 }
 
-// readHead returns the commit that is checked out, or "" if the directory has no file of one.
+// readHead returns the commit that is checked out, or "" if there is none or Git tracks no file in the directory.
 func (r repository) readHead(ctx context.Context, directory string) (string, error) {
 	if r.top == "" || r.isUnrelatedTo(ctx, directory) {
 		return "", nil

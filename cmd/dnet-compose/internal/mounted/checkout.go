@@ -45,14 +45,14 @@ func (c CheckoutID) isSameDirectory(other CheckoutID) bool {
 // Checkout names the embedded field of a Mark. gob matches fields by name, and the agents and clients of 0.11.0 use this one.
 type Checkout = CheckoutID
 
-// Mark says that a checkout has had a version of a file. The host of the file stores it, so that it holds for every
-// login of the deploying host.
+// Mark says that a checkout once contained a version of a file. The file's host stores the mark, so that it is valid for every login
+// of the deploying host.
 type Mark struct {
 	Checkout
 	Version string `json:"version"`
 	// Identity is set for the directory of a mount, and changes if the directory is recreated in the checkout.
 	Identity string `json:"identity,omitempty"`
-	// Original is true if the file is the checkout's own, and no copy.
+	// Original is true if the file is the checkout's own, not a copy.
 	Original bool `json:"original,omitempty"`
 }
 
@@ -71,7 +71,7 @@ func checkoutIdentity(directory string) string {
 	return shortSum(directory + " " + fileid.Of(directory) + " " + fileid.Of(filepath.Join(directory, ".git")))
 }
 
-// markOf returns a mark which says that the report's checkout has the present version of the named file.
+// markOf returns a mark which says that the report's checkout contains the present version of the named file.
 func (r *Report) markOf(tree Tree, name string) Mark {
 	mark := Mark{Checkout: r.Checkout, Version: tree.Entries[name].version()}
 	if r.isMountSource(tree, name) {
@@ -117,13 +117,13 @@ const (
 	// fromUnknown is a version without a mark, as in the lists that 0.7.0 has stored.
 	fromUnknown origin = iota
 	fromOtherCheckout
-	// fromOtherDirectory is a version that this checkout has had, but not in its present directory.
+	// fromOtherDirectory is a version that this checkout once contained, but not in its present directory.
 	fromOtherDirectory
 	fromThisDirectory
 )
 
-// originOf tells from the marks who has had the host's version of a file: the directory that deploys now, another
-// directory of the same checkout, or only other checkouts. r is the deploying host's report.
+// originOf uses the marks to tell where the host's version of a file came from: the directory that deploys now, another directory of
+// the same checkout, or only other checkouts. r is the deploying host's report.
 func (r *Report) originOf(projectTree, hostTree Tree, name string) origin {
 	onHost := hostTree.Entries[name]
 	marks := hostTree.marksOf(name, onHost)
@@ -134,7 +134,7 @@ func (r *Report) originOf(projectTree, hostTree Tree, name string) origin {
 		return fromThisDirectory
 	}
 
-	// The deploying host has marks too, for the versions that its own file has had.
+	// The deploying host stores marks too, for the earlier versions of its own file.
 	closest := fromOtherCheckout
 	for _, mark := range append(marks, projectTree.marksOf(name, onHost)...) {
 		if mark.isSameDirectory(r.Checkout) {

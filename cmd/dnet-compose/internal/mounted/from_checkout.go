@@ -9,12 +9,12 @@ import (
 const (
 	// privateMode is the mode of a project's directory on the hosts, if its files come from a relocated checkout.
 	privateMode fs.FileMode = 0o700
-	// umaskBits differ between users who have the same commit. Git does not record them.
+	// umaskBits may differ between checkouts of the same commit. Git does not record them.
 	umaskBits fs.FileMode = 0o022
 )
 
-// Rebase returns the path that has the same place below the directory to as path has below from. If path is not below
-// from, Rebase returns it unchanged, and false.
+// Rebase replaces the directory from at the start of path with the directory to. If path is not below from, Rebase returns it
+// unchanged, and false.
 func Rebase(path, from, to string) (_ string, isBelow bool) {
 	if !filepath.IsAbs(path) || !Below(filepath.Clean(path), from) {
 		return path, false
@@ -66,7 +66,7 @@ func (r *Report) forHost(host *Report, root string) *Report {
 	return &adapted
 }
 
-// adoptAll calls adopt for each of a checkout's entries. existing has the host's entries under the same keys.
+// adoptAll calls adopt for each of a checkout's entries. existing holds the host's entries under the same keys.
 func (r *Report) adoptAll(entries, existing map[string]Entry) map[string]Entry {
 	adopted := make(map[string]Entry, len(entries))
 	for name, entry := range entries {
@@ -109,7 +109,8 @@ func PrivateFiles(project, host *Report, root string) map[string]Entry {
 	private := map[string]Entry{}
 	hostTree := host.Trees[root]
 
-	// Most mounts are open to all on both sides. Only a mount of the whole directory gets a narrower mode than it has here.
+	// Most mounts are readable by all users on both sides. Only a mount of the whole directory gets a stricter mode on the host than
+	// in the checkout.
 	isPrivate := func(e Entry) bool { return e.isFileOrDirectory() && e.audience() != allUsers }
 	if original := project.Trees[root]; original.Real != project.Directory && !original.hasEntryBelow(".", isPrivate) && !hostTree.hasEntryBelow(".", isPrivate) {
 		return private
@@ -134,8 +135,8 @@ func PrivateFiles(project, host *Report, root string) map[string]Entry {
 	return private
 }
 
-// CompareEmpty returns the changes that create a checkout's empty directory on a host that lacks it. An owner or a mode that the
-// user has set for a container stays.
+// CompareEmpty returns the changes that create a checkout's empty directory on a host where it is missing. It keeps an owner or a mode
+// that the user has set for a container.
 func CompareEmpty(project, host *Report, root string) Difference {
 	const writableByAll = 0o002
 

@@ -13,9 +13,9 @@ type fileVersion struct {
 
 // gitFacts is what Git knows about the files that a deployment would delete or replace.
 type gitFacts struct {
-	// committed is the set of versions that the checked-out commit or one of its ancestors has.
+	// committed is the set of file versions that occur in the checked-out commit or one of its ancestors.
 	committed map[fileVersion]bool
-	// untracked is the set of paths that a fresh clone lacks although nobody has deleted them.
+	// untracked is the set of paths that would be missing from a fresh clone although nobody has deleted them.
 	untracked map[string]bool
 	// ignored is the set of the hosts' copies in a mount of the whole directory that Git ignores.
 	ignored map[string]bool
@@ -25,7 +25,7 @@ type gitFacts struct {
 // that is safe.
 type gitQuestion struct {
 	fileVersion
-	// isDeleted is true if the project lacks the file. The question is then whether Git tracks it.
+	// isDeleted is true if the file is missing from the project. The question is then whether Git tracks it.
 	isDeleted bool
 	// isForeign is true if another checkout has deployed the version, or dnet has not. The question is then whether it was committed.
 	isForeign bool
@@ -53,7 +53,8 @@ func (r *Report) AskGit(ctx context.Context, hosts ...*Report) {
 	}
 }
 
-// listDroppedCopies returns the paths in the project of the hosts' copies that a mount of the whole directory lacks.
+// listDroppedCopies returns the project's paths of the files that hosts store as copies, but that are no longer part of a mount of the
+// whole directory.
 func (r *Report) listDroppedCopies(hosts []*Report) (paths []string) {
 	for _, host := range hosts {
 		for root, hostTree := range host.Trees {
@@ -106,8 +107,8 @@ func (r *Report) ForgetIgnoredRemovals(ctx context.Context) {
 	}
 }
 
-// collectGitQuestions returns the set of copied files on the hosts that differ from the project's, and that either come
-// from another checkout, or come from another directory of this checkout and are missing in the present one.
+// collectGitQuestions returns the set of copied files on the hosts that differ from the project's, and whose origin Git must check.
+// Such a file either comes from another checkout, or comes from another directory of this checkout and is missing in the present one.
 func (r *Report) collectGitQuestions(hosts []*Report) map[gitQuestion]bool {
 	out := map[gitQuestion]bool{}
 	for _, host := range hosts {
@@ -163,8 +164,8 @@ func (r *Report) askGit(ctx context.Context, top string, questions []gitQuestion
 		return err
 	}
 
-	// A file that no commit has ever had is untracked too, even if no rule ignores it here. The rule may have been
-	// private to the old directory or to its user. A shallow clone cannot tell, because it lacks the old commits.
+	// A file that was never committed is untracked too, even if no rule ignores it here. The rule may have been private to the old
+	// directory or to its user. A shallow clone cannot tell, because the old commits are missing.
 	if repo.hasFullHistory(ctx) {
 		for _, path := range deletedPaths(questions) {
 			if len(blobs[path]) == 0 {

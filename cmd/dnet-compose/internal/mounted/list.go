@@ -40,18 +40,18 @@ type checksumList struct {
 
 // fileRecord is a file that dnet has written, or found equal to the project's.
 type fileRecord struct {
-	// Host has the fingerprint of the host's file. While the file is being replaced, it has the old and the new one.
+	// Host is the fingerprint of the host's file. While the file is being replaced, it lists the old and the new one.
 	Host []string `json:"host"`
 	// Source is the fingerprint of the project's file.
 	Source string `json:"source"`
-	// Marks says which checkouts have had this version and earlier ones. The lists of 0.7.0 have none.
+	// Marks says which checkouts have contained this version of the file and earlier ones. Lists written by 0.7.0 contain no marks.
 	Marks []Mark `json:"marks,omitempty"`
 	// Changed is when the file has last been written, or a file below it deleted. A container that has started earlier may have
 	// read the old version.
 	Changed time.Time `json:"changed,omitzero"`
 }
 
-// isSettled reports whether no change of the file has been interrupted.
+// isSettled reports whether the last change of the file was completed.
 func (r fileRecord) isSettled() bool { return len(r.Host) == 1 }
 
 // isOriginal reports whether the file belongs to a checkout on this host.
@@ -59,7 +59,7 @@ func (r fileRecord) isOriginal() bool {
 	return slices.ContainsFunc(r.Marks, func(m Mark) bool { return m.Original })
 }
 
-// stamp says when the source of a mount was last replaced. A container that has started earlier still has the old one.
+// stamp says when the source of a mount was last replaced. A container that started earlier still mounts the old source.
 type stamp struct {
 	Identity string    `json:"identity"`
 	Replaced time.Time `json:"replaced,omitzero"`
@@ -70,7 +70,7 @@ func pathKey(path string) string { return string(appendQuoted(nil, path, strconv
 
 func (s *Store) listPath(directory string) string { return s.listPathIn(s.State, directory) }
 
-// listPathIn returns the file, in the state directory state, that has the list of checksums of a project's directory.
+// listPathIn returns the file, in the state directory state, that stores the list of checksums of a project's directory.
 func (s *Store) listPathIn(state, directory string) string {
 	sum := sha256.Sum256([]byte(s.hostKeyIn(state) + "\x00" + directory))
 	return filepath.Join(state, fmt.Sprintf("%x.json", sum[:16]))
@@ -182,9 +182,8 @@ func (s *Store) lockList(ctx context.Context, directory string) (*filelock.Lock,
 	return filelock.Acquire(ctx, s.listPath(directory)+".lock")
 }
 
-// annotate completes a scanned tree: it adds each file's marks and each directory's identity, and sets Unchanged for
-// the entries whose fingerprint is still one that the list has recorded. It also adds the marks of the files that are gone, or
-// that an unreadable directory hides.
+// annotate completes a scanned tree. It adds each file's marks and each directory's identity. It sets Unchanged for each entry that
+// still matches a recorded fingerprint. It also adds the marks of the files that are gone, or that an unreadable directory hides.
 func (l *checksumList) annotate(tree Tree, skipped []string) Tree {
 	tree.Marks = make(map[string][]Mark, len(tree.Entries))
 	tree.Identities = map[string]string{}
@@ -226,7 +225,7 @@ func (s *Store) recordEqual(b Batch) error {
 		return nil
 	}
 
-	lock, err := s.lockList(context.Background(), b.Directory) // its holder waits for nothing but the disk
+	lock, err := s.lockList(context.Background(), b.Directory) // the lock is held only for disk I/O
 	if err != nil {
 		return err
 	}
@@ -279,7 +278,7 @@ func (l *checksumList) forgetDeletedOriginals() {
 // written by dnet. A Record change touches no file, so it needs no recordDone.
 func (l *checksumList) recordIntent(c Change) {
 	record := fileRecord{
-		Host:   []string{c.Was.fingerprint()}, // the versions that the host may have
+		Host:   []string{c.Was.fingerprint()}, // the file's possible versions on the host
 		Source: c.Was.Source,                  // the project's version; after a Write, recordDone updates it
 		Marks:  l.Files[pathKey(c.Path)].Marks,
 
@@ -291,7 +290,7 @@ func (l *checksumList) recordIntent(c Change) {
 		record.Host = append(record.Host, c.Is.fingerprint())
 	case Write:
 		record.Host = append(record.Host, c.Is.fingerprint())
-		if c.Is.Kind == Directory { // it has another mode until its files are in place
+		if c.Is.Kind == Directory { // its mode differs until its files are in place
 			record.Host = append(record.Host, c.Is.withOwnerAccess().fingerprint())
 		}
 		record.Marks = withMark(record.Marks, c.Mark)

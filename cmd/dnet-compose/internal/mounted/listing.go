@@ -12,7 +12,7 @@ import (
 	"syscall"
 )
 
-// maxEmptyDirectories bounds the search that finds out whether a directory has any file.
+// maxEmptyDirectories bounds the search that finds out whether a directory contains any file.
 const maxEmptyDirectories = 100
 
 // ListingQuery asks Git about some mounts of a checkout.
@@ -28,17 +28,17 @@ type Listing struct {
 	// IsKnown is true if the mount is in a repository, and Git has answered. Failure is Git's error, if it has not.
 	IsKnown bool
 	Failure error
-	// HasIgnoreFile is true if there is no repository, and the project's .gitignore files have decided the other files.
+	// HasIgnoreFile is true if there is no repository, and the project's .gitignore files were used to fill Undecided and Ignored.
 	HasIgnoreFile bool
 	IsFile        bool
 
 	Tracked []string
-	// Undecided has the files that Git neither tracks nor ignores. Ignored names a directory in place of its files.
+	// Undecided lists the files that Git neither tracks nor ignores. In Ignored, an ignored directory stands for its files.
 	Undecided, Ignored []string
-	// Absent has the submodules that are not checked out.
+	// Absent lists the submodules that are not checked out.
 	Absent []string
 
-	// Empty has all directories of a mount that has no file besides placeholders, and is nil for any other mount.
+	// Empty lists all directories of a mount that contains no file besides placeholders. It is nil for any other mount.
 	Empty []string
 }
 
@@ -52,7 +52,7 @@ func isPlaceholder(name string) bool {
 	return slices.Contains([]string{".gitignore", ".gitkeep", ".keep", ".DS_Store"}, filepath.Base(name))
 }
 
-// ReadListings returns the listing of each root that exists, and that no link leads out of the project's directory.
+// ReadListings returns the listing of each root that exists and, with symbolic links resolved, lies in the project's directory.
 func ReadListings(ctx context.Context, q ListingQuery) map[string]Listing {
 	directory := Resolve(q.Directory)
 
@@ -85,7 +85,7 @@ func ReadListings(ctx context.Context, q ListingQuery) map[string]Listing {
 	return listings
 }
 
-// listWorkTree lists some paths of the work tree at top, which is empty if there is none. The result has absolute paths.
+// listWorkTree lists some paths of the work tree at top. top is empty if there is no work tree. The result's paths are absolute.
 func listWorkTree(ctx context.Context, top, directory string, paths []string, q ListingQuery) (found Listing) {
 	repo := openRepository(top, directory)
 
@@ -180,7 +180,7 @@ func (r repository) addFiles(ctx context.Context, to *Listing, roots []string, q
 	return nil
 }
 
-// addOthers adds the undecided and the ignored files to a listing. It returns the clones that are no submodules.
+// addOthers adds the undecided and the ignored files to a listing. It returns the nested repositories that are not submodules.
 func (r repository) addOthers(ctx context.Context, to *Listing, roots []string, withIgnored bool) (clones []string, _ error) {
 	undecided, err := r.listFiles(ctx, roots, "--others", "--exclude-standard")
 	if err != nil {
@@ -198,7 +198,7 @@ func (r repository) addOthers(ctx context.Context, to *Listing, roots []string, 
 		return clones, nil
 	}
 
-	// Some releases of Git fail for a root deep inside an ignored directory. These names only appear in notes.
+	// Some versions of Git fail for a root deep inside an ignored directory. These names only appear in notes.
 	ignored, _ := r.listFiles(ctx, roots, "--others", "--exclude-standard", "--ignored", "--directory")
 	for _, name := range ignored {
 		if filepath.Base(name) != ".DS_Store" {

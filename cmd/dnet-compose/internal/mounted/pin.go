@@ -21,9 +21,9 @@ func (s *Store) versionDirectory(project, version string) string {
 	return filepath.Join(s.projectState(project), pinnedSubdir, fileName(version))
 }
 
-// Pin keeps a copy of the mount source root for a rollback to a version, and returns a path that a container can mount
-// in its place. The copy has only empty mount points for the skipped paths, and stays until Unpin. If the version
-// already has a copy of the mount, Pin returns that one. The caller must hold the project's lock.
+// Pin keeps a copy of the mount source root for a rollback to a version, and returns a path that a container can mount in its place.
+// The copy contains only empty mount points for the skipped paths, and stays until Unpin. If the mount is already pinned for the
+// version, Pin returns that copy. The caller must hold the project's lock.
 func (s *Store) Pin(project, version, root string, skipped []string) (string, error) {
 	return s.pinTree(project, version, root, func() (Tree, error) {
 		tree := s.sumCache().scanTree(Resolve(root), s.skippedPaths(skipped), MaxFiles, MaxBytes)
@@ -33,7 +33,7 @@ func (s *Store) Pin(project, version, root string, skipped []string) (string, er
 	})
 }
 
-// pinShared is Pin for a mount to which containers write. The copy has only dnet's own files, and no container mounts it.
+// pinShared is Pin for a mount to which containers write. The copy contains only dnet's own files, and no container mounts it.
 func (s *Store) pinShared(set PinSet, version, root string) (string, error) {
 	return s.pinTree(set.Project, version, root, func() (Tree, error) {
 		checksums, err := s.readList(Resolve(set.Directory))
@@ -82,7 +82,7 @@ func (s *Store) pinTree(project, version, root string, scan func() (Tree, error)
 	return path, nil
 }
 
-// findEarlierCopy returns the newest copy that any version has of a mount, or "".
+// findEarlierCopy returns the newest pinned copy of a mount, of any version, or "".
 func (s *Store) findEarlierCopy(project, root string) string {
 	for _, directory := range listNewestFirst(filepath.Join(s.projectState(project), pinnedSubdir)) {
 		if path := filepath.Join(directory, shortSum(root)); describe(path).Kind == Directory {
@@ -93,8 +93,8 @@ func (s *Store) findEarlierCopy(project, root string) string {
 	return ""
 }
 
-// findEqualFiles returns the path of each file of a tree that an earlier copy has too, by its name below base. Containers mount such
-// copies read-only, so two of them can share a file.
+// findEqualFiles finds the files of a tree that are equal in an earlier copy. It maps their names below base to their paths in that
+// copy. Containers mount such copies read-only, so two of them can share a file.
 func findEqualFiles(tree Tree, earlier, base string) map[string]string {
 	equal := map[string]string{}
 	if earlier == "" {
@@ -112,8 +112,8 @@ func findEqualFiles(tree Tree, earlier, base string) map[string]string {
 	return equal
 }
 
-// copyTree creates a complete copy of a tree at a path, or nothing. The owner may write to all of its directories. The files that an
-// earlier copy has too become hard links.
+// copyTree creates a complete copy of a tree at a path, or nothing. The owner may write to all of its directories. The files that are
+// equal in an earlier copy become hard links.
 func copyTree(path string, tree Tree, earlier string) error {
 	if tree.TooLarge {
 		return fmt.Errorf("it has more than %d files or %d GiB", MaxFiles, MaxBytes>>30)
@@ -154,7 +154,7 @@ func (s *Store) Unpin(project, version string, mounted []string) error {
 	return s.evict(project, mounted)
 }
 
-// evictUnpinned removes the versions' directories in parent that have no pinFile and are not in use.
+// evictUnpinned removes the versions' directories in parent that contain no pinFile and are not in use.
 func evictUnpinned(parent string, used usedPaths) (err error) {
 	for _, directory := range listNewestFirst(parent) {
 		if describe(filepath.Join(directory, pinFile)).isMissing() && !used.overlaps(directory) {

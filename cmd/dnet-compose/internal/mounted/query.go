@@ -15,20 +15,19 @@ type Query struct {
 	// Writable lists all paths that must not be written.
 	Writable []string
 
-	// Listed has the copied mounts of a checkout in which only the paths in Named count, and the other Mounts.
-	// Recorded has those of a host in which only these paths and the recorded files count.
+	// Listed names the copied mounts of a checkout in which only the paths in Named, and any nested Mounts, are scanned. Recorded
+	// names the copied mounts of a host in which only the paths in Named and the recorded files are scanned.
 	Listed, Recorded, Named []string
-	// Sought asks whether some paths exist.
+	// Sought lists paths whose existence is checked. The missing ones are returned in Report.Lacking.
 	Sought []string
-	// MountPoints lists the paths at which Docker may have created an empty file. With StopsAtData, such a file is no data.
+	// MountPoints lists the paths at which Docker may have created an empty file. With StopsAtData, such a file is not data.
 	MountPoints []string
 
-	// StopsAtData asks only for the entries that decide Tree.HasOnlyCopies and Tree.HasCopies, which spares the checksums of
-	// a database.
+	// StopsAtData asks only for the entries that decide Tree.HasOnlyCopies and Tree.HasCopies. That avoids reading a whole database.
 	StopsAtData bool
 	// OnlyChecksums asks only for each tree's Checksum, without the paths in Data.
 	OnlyChecksums bool
-	// Known has the checksums of the trees that the asking machine has, by their sources.
+	// Known holds the checksums of the asking machine's own trees, by their sources.
 	Known map[string]Checksums
 }
 

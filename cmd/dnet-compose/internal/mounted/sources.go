@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// SourceQuery asks a host about the sources of some mounts, and whether running containers still have them mounted.
+// SourceQuery asks a host about the sources of some mounts, and whether running containers still mount them.
 type SourceQuery struct {
 	Directory string
 	Roots     []string
@@ -25,10 +25,10 @@ type Use struct {
 type Sources struct {
 	// Entries describes each root that exists. The files in a directory are not read.
 	Entries map[string]Entry
-	// Replaced has the uses whose source was replaced after the container had started. The container still sees the
-	// old file or directory, which the entry describes. It is Unreadable unless the login may enter the container.
+	// Replaced holds the uses whose source was replaced after the container had started. The container still sees the old file or
+	// directory, which the entry describes. It is Unreadable unless the login may enter the container.
 	Replaced map[Use]Entry
-	// LastChanges has the latest change that dnet has made or noted at or below each root.
+	// LastChanges holds the latest change that dnet has made or noted at or below each root.
 	LastChanges map[string]LastChange
 }
 

@@ -18,7 +18,7 @@ import (
 // systemState is the state directory of root, and so of every login with sudo.
 const systemState = "/var/lib/dnet-compose"
 
-// MaxBlobSize bounds a blob, in bytes. The record of a hundred services has less than a tenth of that.
+// MaxBlobSize bounds a blob, in bytes. The record of a hundred services takes less than a tenth of that.
 const MaxBlobSize = 8 << 20
 
 // Store scans, stages and installs the mounted files of one host, and holds that host's private state.
@@ -26,12 +26,12 @@ const MaxBlobSize = 8 << 20
 type Store struct {
 	// State is the directory of the private state. Only its owner can read it.
 	State string
-	// Former lists the directories that may have further lists of checksums; see readFormerLists. They are only read.
+	// Former lists the directories that may contain further lists of checksums; see readFormerLists. They are only read.
 	Former []string
 	// Host identifies this host, so that hosts that share a home directory keep separate state.
 	Host string
 
-	// summarized has the trees that Scan has summarized, by their real paths. summarizedMu guards it, since scans may overlap.
+	// summarized holds the trees that Scan has summarized, by their real paths. summarizedMu guards it, since scans may overlap.
 	summarized   map[string]Tree
 	summarizedMu sync.Mutex
 	// lastList is the result of the last call of readList. lastListMu guards it.
@@ -81,8 +81,8 @@ func (s *Store) projectState(project string) string {
 	return filepath.Join(s.State, parent, fileName(project))
 }
 
-// fileName turns any text into the name of a file, by escaping it. If that name would be empty, hidden or too long, it
-// is "=" and a checksum instead. Escaped text has no "=", so different texts give different names.
+// fileName turns any text into the name of a file, by escaping it. If that name would be empty, hidden or too long, it is "=" and a
+// checksum instead. Escaped text contains no "=", so different texts give different names.
 func fileName(text string) string {
 	const maxLength = 100
 
@@ -97,8 +97,7 @@ func (s *Store) blobPath(project, name string) string {
 	return filepath.Join(s.projectState(project), "state", fileName(name))
 }
 
-// ReadBlob returns what WriteBlob has stored under a name, or nil. It cuts a file that is too large, which its
-// reader then takes for damaged.
+// ReadBlob returns what WriteBlob has stored under a name, or nil. It truncates a file that is too large, so the caller sees it as damaged.
 func (s *Store) ReadBlob(project, name string) ([]byte, error) {
 	data, err := readBlobFile(s.blobPath(project, name))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -118,7 +117,7 @@ func readBlobFile(path string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(file, MaxBlobSize))
 }
 
-// ReadBlobs returns the blobs that all projects have under a name.
+// ReadBlobs returns the blob with a name from every project that stores one.
 func (s *Store) ReadBlobs(name string) ([][]byte, error) {
 	parent := filepath.Dir(s.projectState("any"))
 	projects, err := os.ReadDir(parent)

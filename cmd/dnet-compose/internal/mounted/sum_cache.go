@@ -19,7 +19,7 @@ const (
 	// change again without getting another change time, so its checksum is not remembered. Git's index takes the same precaution.
 	settleTime = 2 * time.Second
 
-	// Reading a tree is cheaper than keeping its checksums if it has fewer than minCachedFiles and minCachedBytes.
+	// A tree with fewer than minCachedFiles files and minCachedBytes bytes is cheaper to read again than to cache.
 	minCachedFiles = 32
 	minCachedBytes = 256 << 10
 )
@@ -35,7 +35,7 @@ func stateOf(info fs.FileInfo) fileState {
 	return fileState{Inode: fileowner.Inode(info), Size: info.Size(), Modified: info.ModTime().UnixNano(), Changed: fileid.ChangeTime(info)}
 }
 
-// isSettled reports whether any write after a time gives the file another state.
+// isSettled reports whether the file's last change is old enough that any write after now would change its state.
 func (s fileState) isSettled(now time.Time) bool {
 	return s.Changed != 0 && now.Sub(time.Unix(0, s.Changed)) >= settleTime
 }
@@ -50,7 +50,7 @@ type cachedSum struct {
 // sumCache is a directory with a file for each large tree, which remembers the checksums of that tree's files.
 type sumCache string
 
-// noCache has every file read.
+// noCache disables the cache, so every file is read.
 const noCache sumCache = ""
 
 func (s *Store) sumCache() sumCache { return sumCache(filepath.Join(s.State, "sums")) }

@@ -12,24 +12,24 @@ import (
 	"strings"
 )
 
-// A host's copy of a mount is usually equal to the project's, and describing each file again takes some hundred bytes. So the
-// deploying machine sends a checksum of its own tree. A host whose files have that checksum leaves their names and contents out of
-// its report, and sends only their other attributes, once for each run of files that share them.
+// A host's copy of a mount is usually equal to the project's, and describing each file again takes a few hundred bytes. So the
+// deploying machine sends a checksum of its own tree. A host whose files match that checksum leaves their names and contents out of
+// its report. It sends only their other attributes, once for each run of files that share them.
 //
 // A large tree is divided into buckets with a checksum each, so that a changed file costs only the descriptions of its bucket.
 
 const (
-	// A tree has a bucket for every filesPerBucket files, and at most maxBuckets.
+	// A tree gets a bucket for every filesPerBucket files, and at most maxBuckets.
 	filesPerBucket = 64
 	maxBuckets     = 64
 
 	executableBit fs.FileMode = 0o100
 )
 
-// Checksums has the checksum of each bucket of a tree.
+// Checksums lists the checksum of each bucket of a tree.
 type Checksums []string
 
-// Summary stands for the entries of a tree that the asking machine has too.
+// Summary replaces the entries of a tree that are equal on the host and on the deploying machine.
 type Summary struct {
 	// Buckets lists the buckets that are equal. Runs describes their entries, in the order of listBuckets.
 	Buckets []int
@@ -45,7 +45,7 @@ type Run struct {
 	// Source is Entry.Source. If EndsWithSum is set, the entry's own checksum is left out at its end.
 	Source      string
 	EndsWithSum bool
-	// Marks has the marks for the entry's own version, without that version.
+	// Marks lists the marks of the entry's current version, with Mark.Version cleared.
 	Marks []Mark
 }
 
@@ -93,7 +93,7 @@ func bucketOf(name string, count int) int {
 	return int(hash.Sum32() >> 8 % uint32(count))
 }
 
-// appendContent appends the name, kind and checksum of an entry in the format "%q %s %q". Other releases must get the same text.
+// appendContent appends the name, kind and checksum of an entry in the format "%q %s %q". All versions of dnet must produce the same text.
 func (e Entry) appendContent(text []byte, name string) []byte {
 	text = append(appendQuoted(text, name, strconv.AppendQuote), ' ')
 	text = append(append(text, e.Kind...), ' ')
@@ -123,7 +123,7 @@ func (t Tree) sumBuckets(count int) Checksums {
 	return sums
 }
 
-// SumTrees returns the value for Query.Known: the checksums of the report's trees that have any files below their top.
+// SumTrees returns the value for Query.Known: the checksums of each tree in the report that contains more than its root.
 func (r *Report) SumTrees() map[string]Checksums {
 	known := map[string]Checksums{}
 	for root, tree := range r.Trees {
@@ -135,8 +135,8 @@ func (r *Report) SumTrees() map[string]Checksums {
 	return known
 }
 
-// summarize returns the tree with a Summary in the place of the buckets that have the known checksums. Their entries lose what
-// matters only for a file that is replaced: the time, the identity, and the marks of other versions.
+// summarize returns the tree with a Summary in place of the buckets that match the known checksums. It drops the fields of their
+// entries that matter only when a file is replaced: the time, the identity, and the marks of other versions.
 func (t Tree) summarize(known Checksums) Tree {
 	if t.TooLarge || len(known) > maxBuckets {
 		return t
@@ -183,7 +183,8 @@ func (t Tree) describeRun(name string) Run {
 
 var errBadSummary = errors.New("its description of the mounted files does not fit the project's files")
 
-// Expand restores the entries that a host has left out of its report. known is Query.Known, and project the report that it is from.
+// Expand restores the entries that a host has left out of its report. known is Query.Known, and project is the report from which known
+// was computed.
 func (r *Report) Expand(project *Report, known map[string]Checksums) error {
 	for root, tree := range r.Trees {
 		if tree.Summary == nil {

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// This file decides for a file that has changed on a host. It compares three versions: the host's, the project's, and the one that
-// dnet has last written there or found equal.
+// This file decides what happens to a file that has changed on a host. It compares three versions: the host's, the project's, and the
+// one that dnet has last written there or found equal.
 
 // recordedVersion returns the version of a file that dnet has last written or found equal, or "".
 func (t Tree) recordedVersion(name string) string {
@@ -18,7 +18,7 @@ func (t Tree) recordedVersion(name string) string {
 	return ""
 }
 
-// hasRecordedContent reports whether a file has the contents that dnet has left, although its owner or mode may have changed.
+// hasRecordedContent reports whether a file's contents are still those that dnet recorded. Its owner or mode may have changed.
 func (t Tree) hasRecordedContent(name string) bool {
 	entry := t.Entries[name]
 
@@ -58,7 +58,7 @@ func ListUnknown(project, host Tree) (names []string) {
 	return names
 }
 
-// isEditedOnHost reports whether someone other than dnet has created or changed the host's file. Many images give all files of a
+// isEditedOnHost reports whether someone other than dnet has created or changed the host's file. Many images chown all files of a
 // writable mount to their user, so only the contents count there.
 func (c *comparison) isEditedOnHost(name string) bool {
 	onHost := c.hostTree.Entries[name]
@@ -93,8 +93,7 @@ func (c *comparison) isChangedInProject(top string) bool {
 	return false
 }
 
-// isOutdatedUnseen reports whether the project has a newer version of a file that the host's login may not read, or of a
-// file in such a directory.
+// isOutdatedUnseen reports whether the project's version is newer, for a file or directory that the host's login may not read.
 func (c *comparison) isOutdatedUnseen(name string) bool {
 	inProject := c.projectTree.Entries[name]
 	if inProject.exists() && len(c.hostTree.Marks[name]) > 0 {
@@ -129,8 +128,8 @@ func (c *comparison) compareEdited(name string, change Change) {
 	}
 }
 
-// forgetData has the host drop the records of the files that the project no longer has, and that a container has changed or deleted.
-// They are data from now on.
+// forgetData makes the host drop the records of the files that are no longer in the project, and that a container has changed or
+// deleted. They are data from now on.
 func (c *comparison) forgetData() {
 	for _, name := range slices.Sorted(maps.Keys(c.hostTree.Marks)) {
 		isChanged := c.hostTree.isRemoved(name) || c.isEditedOnHost(name)
@@ -140,8 +139,8 @@ func (c *comparison) forgetData() {
 	}
 }
 
-// CompareMoved is Compare for a mount that a host is about to get from another as data. The changes apply once it has arrived, and
-// record the project's files, of which the new host knows nothing. from is project if the mount comes from the checkout.
+// CompareMoved is Compare for a mount that is about to move to a host as data. The changes apply after the move. They also record the
+// project's files, because the new host's list does not include them yet. from is project if the mount comes from the checkout.
 func CompareMoved(project, from, to *Report, root string) Difference {
 	arriving := from.Trees[root]
 	arriving.Real = to.Trees[root].Real
@@ -198,8 +197,8 @@ func compareParents(project, host *Report, root string) (parents, above []Change
 	return c.Parents, c.Above
 }
 
-// CompareWithPin returns the changes that give a host's writable mount the files of an earlier version, which a pin has. A file that
-// a container has changed stays, and is listed in Conflicts.
+// CompareWithPin returns the changes that restore a host's writable mount to an earlier version, whose files are in a pin (a saved
+// copy). A file that a container has changed stays, and is listed in Conflicts.
 func CompareWithPin(pin Tree, host *Report, root string) Difference {
 	hostTree := host.Trees[root]
 
@@ -208,7 +207,7 @@ func CompareWithPin(pin Tree, host *Report, root string) Difference {
 	for name, entry := range pin.Entries {
 		onHost := hostTree.Entries[name]
 
-		// A pin has neither the files that a container had changed, nor always the owners and the modes of directories.
+		// A pin omits the files that a container had changed. It may also not preserve the owners, or the modes of directories.
 		if entry.Kind == Link && entry.Sum == omittedTarget {
 			entry = onHost
 		} else if entry.Kind == onHost.Kind {
@@ -233,8 +232,8 @@ func CompareWithPin(pin Tree, host *Report, root string) Difference {
 	return Difference{Changes: d.Changes, Conflicts: slices.Concat(d.Conflicts, d.Obstacles)}
 }
 
-// findMark returns the mark for a restored version of a file: that of the checkout which has deployed the version, or else the file, or
-// else the mount.
+// findMark returns the mark for a restored version of a file. It names the checkout that deployed that version. If there is none, it
+// names the one that last deployed the file, or else the mount.
 func (t Tree) findMark(name, version string) Mark {
 	var found Mark
 	for _, mark := range slices.Concat(t.Marks["."], t.Marks[name]) {
