@@ -29,7 +29,7 @@ func IsTask(p *project.Project, s survey.Survey, service string) bool {
 
 // TaskHosts says where the data of a task is.
 type TaskHosts struct {
-	// Complete names the hosts that have the live copies of all of its data, and Partial those with any of them.
+	// Complete names the hosts that store the live copies of all of its data, and Partial those that store any of them.
 	Complete, Partial []string
 	// IsRecorded is true if the record knows some of that data.
 	IsRecorded bool
@@ -51,15 +51,15 @@ func MountsData(p *project.Project, service string) bool {
 	return len(New(p, survey.Survey{}, plan.Request{}).listTaskMounts(p.Services[service])) > 0
 }
 
-// listNeeds returns the live copies for each mount of a task that has any.
+// listNeeds returns a list of copies for each mount of a task. It skips the mounts without any.
 func (p *Planner) listNeeds(task types.ServiceConfig) [][]versions.Copy {
 	needs := lists.Map(p.listTaskMounts(task), func(v types.ServiceVolumeConfig) []versions.Copy { return p.listCopiesBySource(task, v) })
 
 	return lists.Filter(needs, func(copies []versions.Copy) bool { return len(copies) > 0 })
 }
 
-// findHostsWith returns the hosts that have a copy from each list, or from any. If the record knows one of the lists, the
-// unconfirmed ones do not count: an earlier run may have left the task's own volumes on any host.
+// findHostsWith returns the hosts that store a copy from each list, and those that store one from any. If one of the lists comes from
+// the record, the unconfirmed ones do not count: an earlier run may have left the task's own volumes on any host.
 func findHostsWith(s survey.Survey, needs [][]versions.Copy) TaskHosts {
 	var hosts TaskHosts
 	if recorded := lists.Filter(needs, isRecorded); len(recorded) > 0 {
@@ -84,7 +84,7 @@ func isRecorded(copies []versions.Copy) bool { return copies[0].State != version
 
 func findCopyOn(h *survey.Facts, copies []versions.Copy) *versions.Copy {
 	for i, entry := range copies {
-		if entry.HostID == h.ID && (entry.State == versions.Live || entry.Host == h.Name) { // a guess may lack the ID
+		if entry.HostID == h.ID && (entry.State == versions.Live || entry.Host == h.Name) { // a guessed copy's host ID may be empty
 			return &copies[i]
 		}
 	}
@@ -100,8 +100,8 @@ func (p *Planner) listTaskMounts(task types.ServiceConfig) []types.ServiceVolume
 	})
 }
 
-// listCopiesBySource returns the live copies of the data behind a task's mount. Those to which another service writes come
-// before any that the task or a mere reader has.
+// listCopiesBySource returns the live copies of the data behind a task's mount. If another service writes to some of them, it returns
+// only those. If no live copy is known, it returns guesses.
 func (p *Planner) listCopiesBySource(task types.ServiceConfig, v types.ServiceVolumeConfig) []versions.Copy {
 	source := p.project.LocationOf(p.project.DataLocationOf(v))
 	live := lists.Filter(p.copies, func(entry versions.Copy) bool {
@@ -129,8 +129,7 @@ func (p *Planner) contains(data, source versions.Location) bool {
 	return data == source || (isInside && !mounted.Below(p.project.Directory(), data.Path))
 }
 
-// relocate returns the name that a recorded location has from the command's directory, which may be another than that of
-// the last deployment.
+// relocate translates a recorded location to the command's project directory, which may differ from that of the last deployment.
 func (p *Planner) relocate(location versions.Location) versions.Location {
 	if p.Record != nil && p.Record.Outline != nil && location.Path != "" && !mounted.Below(location.Path, p.project.Directory()) {
 		location.Path, _ = mounted.Rebase(location.Path, p.Record.Outline.Directory, p.project.Directory()) // any other path stays
@@ -139,7 +138,7 @@ func (p *Planner) relocate(location versions.Location) versions.Location {
 	return location
 }
 
-// checkTask refuses to run a task on a host that lacks the live copy of its data.
+// checkTask refuses to run a task on a host that does not store the live copy of its data.
 func (p *Planner) checkTask(task types.ServiceConfig, h *survey.Facts) {
 	hosts := findHostsWith(p.Survey, p.listNeeds(task))
 	isBestPossible := len(hosts.Complete) == 0 && slices.Contains(hosts.Partial, h.Name)
@@ -159,7 +158,7 @@ func (p *Planner) checkTask(task types.ServiceConfig, h *survey.Facts) {
 			p.Warn("service %q runs on %s, so it does not get the copy of %s on %s", task.Name, h.Name, describeCopy(copies[0]), copies[0].Host)
 		}
 
-		for _, name := range p.project.All() { // the owner's entry may have another name for the source
+		for _, name := range p.project.All() { // the owner's entry may use another name for the source
 			if owner := p.project.Services[name]; len(copies) == 0 && name != task.Name && p.project.SharesSource(v)(owner) {
 				p.checkMounts(owner, p.listDeclaredMounts(owner))
 			}
@@ -167,7 +166,7 @@ func (p *Planner) checkTask(task types.ServiceConfig, h *survey.Facts) {
 	}
 }
 
-// checkTaskCopy checks that a task reaches the live copy that its host has.
+// checkTaskCopy checks that a task's mount reaches the live copy on its host.
 func (p *Planner) checkTaskCopy(task types.ServiceConfig, h *survey.Facts, live versions.Copy) {
 	if next := p.relocate(live.Location); next != live.Location {
 		p.checkReplacedCopy(live.Service, live, next)

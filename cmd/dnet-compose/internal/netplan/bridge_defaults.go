@@ -18,7 +18,7 @@ import (
 )
 
 // This file keeps a project from losing the options of Docker's bridge, which come from the Compose file or from dockerd's
-// default-network-opts. Package override chooses those that an overlay takes.
+// default-network-opts. Package override chooses which of them are applied to an overlay.
 
 const optICC = project.BridgePrefix + "enable_icc"
 
@@ -68,8 +68,8 @@ func (p *Planner) explainFixedOption(key string) string {
 	return "it exists with another value, which cannot change while it is in use; first run: " + p.Command("down")
 }
 
-// checkBridgeDefaults refuses to turn a network into an overlay if a host's default-network-opts restrict it, and
-// the overlay does not take them. If the network is an overlay already, it only warns.
+// checkBridgeDefaults refuses to turn a network into an overlay if the overlay would drop a restriction from a host's
+// default-network-opts. If the network is an overlay already, it only warns.
 func (p *Planner) checkBridgeDefaults(h *survey.Facts, key string) {
 	declared := p.project.Model.Networks[key]
 	existing, exists := h.FindNetwork(declared.Name)
@@ -97,7 +97,7 @@ func (p *Planner) checkBridgeDefaults(h *survey.Facts, key string) {
 			p.Note("network %q does not take the default %s=%s of Docker on %s; set it in the network's driver_opts", key, option, value, h.Name)
 		}
 
-		// Any other restriction concerns the whole network, on the hosts that will use it or have it as a bridge now.
+		// Any other restriction applies to the whole network. It matters on a host that will use the network, or where it is a bridge now.
 		unrestricted := unrestrictedValue(declared, option, value)
 		affectsHost := hostUsesNetwork || existing.Driver == project.DriverBridge
 		if unrestricted == "" || !affectsHost {
@@ -134,8 +134,8 @@ func unrestrictedValue(n types.NetworkConfig, option, value string) string {
 	return ""
 }
 
-// checkDefaultBinding refuses the ports on a network that name no host address. The host's Docker binds them to the
-// given default address, but this overlay would open them on all addresses. If they are open already, it only warns.
+// checkDefaultBinding refuses the ports on a network that specify no host address. The host's Docker binds them to the given default
+// address, but this overlay would open them on all addresses. If they are open already, it only warns.
 func (p *Planner) checkDefaultBinding(h *survey.Facts, key, address string) {
 	for _, name := range p.Services {
 		s := p.project.Services[name]

@@ -81,8 +81,8 @@ func (p *Planner) hasRunOn(service, key string) bool {
 	})
 }
 
-// checkNetworkManagers refuses to give the second interface to a service with NET_ADMIN. Its default route would be on
-// eth1, which the firewall rules of a VPN container do not name. If the service has that interface already, it only warns.
+// checkNetworkManagers refuses to give the second interface to a service with NET_ADMIN. Its default route would be on eth1, which the
+// firewall rules of a VPN container do not name. If the service already runs with that interface, it only warns.
 func (p *Planner) checkNetworkManagers(key string) {
 	choice := p.overrides.Interfaces[key]
 

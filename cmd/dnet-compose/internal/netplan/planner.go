@@ -15,12 +15,12 @@ type Planner struct {
 	overrides *override.Set
 	survey.Survey
 	plan.Request
-	// Plan has the actions and messages that have not been returned yet.
+	// Plan collects the actions and messages that have not been returned yet.
 	plan.Plan
 
 	// Bridges holds, by host, the networks of Docker's that overlays are to replace.
 	Bridges map[string][]survey.Network
-	// joins gives the hosts the external overlays that they lack.
+	// joins connects hosts to the external overlays that they have not joined yet.
 	joins []plan.JoinNetwork
 	// updates changes the overlays that exist.
 	updates []plan.TrustInterfaces

@@ -12,12 +12,12 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
 )
 
-// This file chooses the subnets of the networks that the Compose file gives none.
+// This file chooses the subnets of the networks for which the Compose file sets none.
 
 const (
 	// composePool is the part of 172.16.0.0/12, which many settings trust, that Docker's default pools leave out.
 	composePool = "172.16.0.0/16"
-	// composePoolSize gives a network as many addresses as a bridge has ports.
+	// composePoolSize gives a network as many addresses as the maximum number of ports on a bridge.
 	composePoolSize = 22
 	// smallestSubnet is the longest prefix that is taken from a pool of Docker's. Each host keeps spare addresses.
 	smallestSubnet = 24
@@ -56,8 +56,8 @@ func (p *Planner) listPreferredSubnets(key string, create httpapi.NetworkCreate)
 	return preferred
 }
 
-// listEarlierSubnets returns the subnets that a network would keep. It keeps a bridge's only with one interface: Docker
-// would give that subnet to its next network, unless the host has a route to it.
+// listEarlierSubnets returns the subnets that a network would keep. A bridge's subnet is kept only with one interface. Otherwise the
+// host gets no route to that subnet, and Docker would give it to its next network.
 func (p *Planner) listEarlierSubnets(key string) (out []netip.Prefix) {
 	name := p.overrides.Overlays[key]
 	if p.overrides.HasOneInterface(key) {
@@ -67,8 +67,8 @@ func (p *Planner) listEarlierSubnets(key string) (out []netip.Prefix) {
 	return append(out, p.Record.SubnetsOf(name)...)
 }
 
-// listPoolSubnets returns the subnets that a new network may get: from the first host's Docker that has configured pools, or
-// else from composePool.
+// listPoolSubnets returns the subnets that a new network may get: from the first host whose Docker is configured with address pools,
+// or else from composePool.
 func (p *Planner) listPoolSubnets(name string) (out []netip.Prefix) {
 	for _, h := range p.ListedHosts() {
 		for _, pool := range h.AddressPools {

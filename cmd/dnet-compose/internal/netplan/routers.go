@@ -12,19 +12,20 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// A router is a container without the source check. The daemon refuses a policy beside one, so it must be recreated first.
+// A router is a container without the source check. The daemon refuses a policy on a network with a router, so the router must be
+// recreated first.
 
 func (p *Planner) findRouters() []httpapi.Endpoint {
 	return lists.Filter(p.Cluster.Endpoints, func(e httpapi.Endpoint) bool { return e.SourceUnchecked && len(p.Policies[e.Network]) > 0 })
 }
 
-// ListRouters returns the services whose containers are in the way of the file's policies.
+// ListRouters returns the services whose containers block the Compose file's policies, because they are routers.
 func (p *Planner) ListRouters() []string {
 	return lists.SortUnique(lists.Map(p.findRouters(), func(e httpapi.Endpoint) string { return e.ComposeService }))
 }
 
-// planPolicyAdditions plans new policies, or leaves them to InsertLatePolicies if routers are in their way. It refuses them if a
-// router would remain, except after a failed deployment, whose rollback must go on without them.
+// planPolicyAdditions plans new policies. If routers block them, it leaves them to InsertLatePolicies. If a router would remain, it
+// refuses the command. The rollback of a failed deployment only warns, and continues without the policies.
 func (p *Planner) planPolicyAdditions(additions plan.ApplyPolicies) {
 	routers := p.findRouters()
 	if len(routers) == 0 {
@@ -59,7 +60,7 @@ func (p *Planner) remainsRouter(e httpapi.Endpoint) bool {
 	return !slices.ContainsFunc(h.ContainersOf(p.project, s.Name), isRouter) || slices.ContainsFunc(lists.SortedKeys(s.Networks), optsOut)
 }
 
-// InsertLatePolicies inserts the policies that wait for routers into a plan, after the last action that replaces one.
+// InsertLatePolicies inserts the postponed policies into a plan, after the last action that replaces or removes a router.
 func (p *Planner) InsertLatePolicies(whole *plan.Plan) {
 	routers, end := p.ListRouters(), 0
 	for i, action := range whole.Actions {

@@ -68,8 +68,8 @@ func (o *Set) Conflicts(services []httpapi.BalancedService) []string {
 	return lists.FlatMap(o.BalancersWithWarnings(services), func(s httpapi.BalancedService) []string { return s.Warnings })
 }
 
-// BalancersWithWarnings returns the project's dnet services that have a warning about their published ports, as when
-// they wait for a port that is taken.
+// BalancersWithWarnings returns the project's dnet services for which the daemon warns about a published port, as when they wait for a
+// port that is taken.
 func (o *Set) BalancersWithWarnings(services []httpapi.BalancedService) []httpapi.BalancedService {
 	return lists.Filter(services, func(s httpapi.BalancedService) bool {
 		declares := func(name string) bool { return o.Declares(name, s.Name, s.Network) }
@@ -91,7 +91,7 @@ func (o *Set) DockerPorts(service string) []project.HostPort {
 type keptBalancer struct {
 	// exists is false for a service without one.
 	exists bool
-	// publishesEverywhere is true if it has ports that are open on every host of compose.hosts.
+	// publishesEverywhere is true if it publishes ports on every host of compose.hosts.
 	publishesEverywhere bool
 }
 
@@ -118,8 +118,8 @@ func (o *Set) findKeptBalancers(s survey.Survey) map[string]keptBalancer {
 	return balancers
 }
 
-// hasGeneratedBalancer reports whether a container has labels of a dnet service from an override, and not only from the
-// user's present or earlier Compose file.
+// hasGeneratedBalancer reports whether a container's labels for a dnet service come from an override, and not only from the user's
+// present or earlier Compose file.
 func (o *Set) hasGeneratedBalancer(s types.ServiceConfig, c survey.Container) bool {
 	if s.Labels[project.LabelService] != "" {
 		return c.Labels[project.LabelPublish] != "" && s.Labels[project.LabelPublish] == ""

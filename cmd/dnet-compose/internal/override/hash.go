@@ -9,12 +9,12 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 )
 
-// EncodeForHash returns an override under which "docker compose config --hash" prints the checksums that a host's
-// containers have if their settings are up to date. It may hold secrets.
+// EncodeForHash returns an override under which "docker compose config --hash" prints the checksums of a host's containers as they
+// would be with up-to-date settings. It may hold secrets.
 //
-// That command differs from "up" in what it resolves before hashing, so this override supplies the variables of
-// env_file and the container that network_mode names. It also keeps the containers' present LabelMounts, to tell
-// changed settings from changed files, and their present source check, whose choice depends on the result.
+// That command differs from "up" in what it resolves before hashing, so this override supplies the variables of env_file and the
+// container that network_mode names. It keeps the containers' present LabelMounts, to tell changed settings from changed files. It
+// also keeps their present source check, because the new value depends on this comparison.
 func (o *Set) EncodeForHash(h *survey.Facts, services []string) ([]byte, error) {
 	selected := types.Project{Services: types.Services{}, Environment: o.project.Model.Environment}
 	for _, name := range h.ServicesWithContainers(o.project, o.project.ServicesOn(h.Name, services)) {

@@ -12,18 +12,19 @@ import (
 
 // Interfaces says whether the containers on an overlay have one interface, or a second one on docker_gwbridge.
 type Interfaces struct {
-	// One is true if the network has, or will get, the option one_interface.
+	// One is true if the network uses, or will use, the option one_interface.
 	One bool
-	// IsChosen is true if a line of compose.hosts says so.
+	// IsChosen is true if a line of compose.hosts sets the number of interfaces.
 	IsChosen bool
-	// Exists is true if the overlay exists, and HasOne if it has one interface. Only a line can make One differ from HasOne.
+	// Exists is true if the overlay exists, and HasOne if it uses one interface. One differs from an existing overlay's HasOne only if
+	// IsChosen is true.
 	Exists, HasOne bool
 	// Obstacle is why the project needs the second interface, or "".
 	Obstacle string
 }
 
-// chooseInterfaces returns the value of Set.Interfaces. A line decides first, and then the network that exists. A new network
-// has one interface, unless something needs the second.
+// chooseInterfaces returns the value of Set.Interfaces. A line of compose.hosts takes precedence. Otherwise an existing network keeps
+// its setting. A new network gets one interface, unless something needs the second.
 func chooseInterfaces(p *project.Project, s survey.Survey, overlays map[string]string) map[string]Interfaces {
 	mayHaveProxy := func(key string) bool {
 		hasOne, _ := s.FindInterfaces(p, key, overlays[key])
@@ -34,7 +35,7 @@ func chooseInterfaces(p *project.Project, s survey.Survey, overlays map[string]s
 	for key, name := range overlays {
 		isConverted := p.ConvertsToOverlay(key)
 		if p.Model.Networks[key].Internal || (!isConverted && !bool(p.Model.Networks[key].External)) {
-			continue // it has no gateway, or the Compose file has its options
+			continue // it is internal, or the Compose file sets its options
 		}
 
 		var choice Interfaces

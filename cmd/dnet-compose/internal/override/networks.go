@@ -15,8 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/netconfig"
 )
 
-// chooseGateway returns the gateway options that an overlay has, or will get. A new overlay with one interface gets those
-// of the Compose file, and the defaults on which the Dockers of all its hosts agree.
+// chooseGateway returns the gateway options of an existing overlay, or those for a new one. A new overlay with one interface gets the
+// options in the Compose file, and the Docker defaults that are the same on all its hosts.
 func (o *Set) chooseGateway(s survey.Survey, key string) map[string]string {
 	declared := o.project.Model.Networks[key]
 	if options, exists := s.FindOverlayOptions(declared.Name, o.Overlays[key]); exists {
@@ -39,8 +39,8 @@ func (o *Set) chooseGateway(s survey.Survey, key string) map[string]string {
 	return netconfig.GatewayOptions(options)
 }
 
-// overrideNetwork returns the override that turns a network into an overlay on a host. The override of a network that the host's
-// Docker has never changes, because a plain "docker compose up" would recreate the network under its containers.
+// overrideNetwork returns the override that turns a network into an overlay on a host. Once the network exists in the host's Docker,
+// its override must not change, because a plain "docker compose up" would recreate the network while containers use it.
 func (o *Set) overrideNetwork(host, key string) networkOverride {
 	declared := o.project.Model.Networks[key]
 	h := cmp.Or(lists.Find(o.hosts, func(h *survey.Facts) bool { return h.Name == host }), &survey.Facts{})
@@ -64,8 +64,8 @@ func (o *Set) overrideNetwork(host, key string) networkOverride {
 	return n
 }
 
-// splitBoundPorts is [project.SplitPorts] for a service whose networks may have a default address for ports. As in Docker, the
-// network with the default route decides.
+// splitBoundPorts is [project.SplitPorts] for a service whose networks may set a default host address for ports. As in Docker, the
+// setting of the network with the default route applies.
 func (o *Set) splitBoundPorts(s types.ServiceConfig) (published []string, kept []types.ServicePortConfig) {
 	keys := lists.Filter(lists.SortedKeys(s.Networks), o.publishesOnHost)
 	slices.SortStableFunc(keys, func(a, b string) int {
@@ -81,7 +81,8 @@ func (o *Set) splitBoundPorts(s types.ServiceConfig) (published []string, kept [
 		return port
 	}))
 	for i, text := range published {
-		// A port at 0.0.0.0 must say so, or it gets the default. The daemon refuses that address on a network without one.
+		// A port without an address would get the default, so 0.0.0.0 must be explicit. The daemon refuses an explicit 0.0.0.0 on a
+		// network that sets no default.
 		if strings.Count(text, ":") == 1 && !slices.Contains(defaults, "") {
 			published[i] = project.AnyIPv4 + ":" + text
 		}
@@ -90,7 +91,7 @@ func (o *Set) splitBoundPorts(s types.ServiceConfig) (published []string, kept [
 	return published, kept
 }
 
-// publishesOnHost reports whether a network is an overlay whose containers can have ports on their host's addresses.
+// publishesOnHost reports whether a network is an overlay whose containers can publish ports on their host's addresses.
 func (o *Set) publishesOnHost(key string) bool {
 	isRouted := o.Gateways[key][project.BridgePrefix+"gateway_mode_ipv4"] == "routed"
 

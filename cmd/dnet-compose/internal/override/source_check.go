@@ -11,13 +11,12 @@ import (
 	"github.com/docker/libnetwork/internal/util/release"
 )
 
-// A service with NET_ADMIN may route for others, as on Docker's bridge, so it does without the source check unless policies rely
-// on that.
+// A service with NET_ADMIN may route for others, as on Docker's bridge. Its source check is therefore off, unless policies need it.
 
-// sourceCheckRelease is the first release whose overlay networks take cnm.OptSourceCheck.
+// sourceCheckRelease is the first version of dnet whose overlay networks support cnm.OptSourceCheck.
 const sourceCheckRelease = "0.12.0"
 
-// findSourceChecks returns the values of LabelSourceCheck that the hosts' containers have.
+// findSourceChecks returns the value of LabelSourceCheck on each replica's containers.
 func findSourceChecks(p *project.Project, s survey.Survey) map[project.Replica]string {
 	labels := map[project.Replica]string{}
 	for _, h := range s.ListedHosts() {
@@ -30,8 +29,8 @@ func findSourceChecks(p *project.Project, s survey.Survey) map[project.Replica]s
 	return labels
 }
 
-// WithSourceChecks returns the overrides in which each service has the source check that it should have. policies are the
-// Compose file's, by network. A container from before LabelSourceCheck is not recreated only to get that label.
+// WithSourceChecks returns the overrides with the source check turned on or off for each service. policies are the Compose file's, by
+// network. A container without LabelSourceCheck is not recreated just to add that label.
 func (o Set) WithSourceChecks(s survey.Survey, policies map[string]map[string]httpapi.DeclaredPolicy, isRecreated func(service string) bool) *Set {
 	hasPolicies := func(key string) bool {
 		name := o.Overlays[key]

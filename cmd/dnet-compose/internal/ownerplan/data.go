@@ -88,7 +88,7 @@ func locate(h *survey.Facts, m survey.Mount) versions.Location {
 	return versions.Location{Volume: m.Name}
 }
 
-// listWriters returns the other projects whose service of the same name has the source of a mount.
+// listWriters returns the other projects whose service of the same name writes to the source of a mount.
 func (p *Planner) listWriters(h *survey.Facts, service string, mount project.WrittenMount) []string {
 	var names []string
 
@@ -107,7 +107,7 @@ func (p *Planner) listWriters(h *survey.Facts, service string, mount project.Wri
 
 	for name, other := range p.others {
 		has := func(entry versions.Copy) bool {
-			// A task has no entries, and uses those of the project's other services.
+			// The record lists no copies for a task, which uses those of the project's other services.
 			isDeclared := slices.ContainsFunc(other.footprint[service].Mounts, func(m project.WrittenMount) bool { return m.Location == entry.Location })
 			isWritten := isDeclared || (entry.Service == service && !entry.IsReadOnly && !project.IsHostFacility(entry.Path))
 			return isWritten && entry.HostID == h.ID && overlaps(h, mount, entry.Location) && !h.LacksData(entry.Location)
@@ -127,7 +127,7 @@ func (p *Planner) isSameShare(mount project.WrittenMount, existing *survey.Volum
 	return existing != nil && project.IsRemoteOrTemporary(options) && options["type"] != "tmpfs" && maps.Equal(existing.Options, options)
 }
 
-// hasUsedData reports whether the project has had the source of a mount on a host before.
+// hasUsedData reports whether the project has used the source of a mount on a host before.
 func (p *Planner) hasUsedData(h *survey.Facts, mount project.WrittenMount) bool {
 	isRecorded := p.Record != nil && slices.ContainsFunc(p.Record.Data, func(entry versions.Copy) bool {
 		return entry.HostID == h.ID && entry.Location == mount.Location && !entry.IsReadOnly
@@ -136,15 +136,15 @@ func (p *Planner) hasUsedData(h *survey.Facts, mount project.WrittenMount) bool 
 		return slices.ContainsFunc(c.Mounts, func(m survey.Mount) bool { return m.RW && locate(h, m) == mount.Location })
 	})
 
-	// The record has no entries for a share, and the volume that mounts it has the project's label.
+	// The record does not list network shares, but the volume that mounts one carries the project's label.
 	volume := h.FindVolume(mount.Volume)
 	isOwnShare := p.isSameShare(mount, volume) && volume.Labels[project.LabelProject] == p.project.Name
 
 	return isRecorded || isMounted || isOwnShare
 }
 
-// declaresSharing reports whether another project uses this one's data on purpose. Of a project without a record, it assumes that
-// for a volume which this project has created.
+// declaresSharing reports whether another project uses this one's data on purpose. If the other project's record is unknown, it
+// assumes so for a volume that this project has created.
 func (p *Planner) declaresSharing(h *survey.Facts, name, service string, mount project.WrittenMount) bool {
 	other, isKnown := p.others[name]
 	if volume := h.FindVolume(mount.Volume); !isKnown && volume != nil {
@@ -156,7 +156,7 @@ func (p *Planner) declaresSharing(h *survey.Facts, name, service string, mount p
 	})
 }
 
-// FindVolumeUser returns another project whose record has a volume of a host, or "".
+// FindVolumeUser returns another project whose record lists a volume on a host, or "".
 func (p *Planner) FindVolumeUser(h *survey.Facts, volume string) string {
 	for _, name := range lists.SortedKeys(p.others) {
 		if slices.ContainsFunc(p.others[name].Data, func(entry versions.Copy) bool { return entry.HostID == h.ID && entry.Volume == volume }) {

@@ -98,8 +98,8 @@ func (r Request) withSources(services []string) []string {
 	return lists.Map(services, func(service string) string { return strings.TrimSuffix(service+"="+r.MoveFrom[service], "=") })
 }
 
-// CommandToKeep returns the "up" that starts some services on the copy of their data that a host has now. An empty
-// host stands for the services' new host.
+// CommandToKeep returns the "up" that starts some services on the copy of their data that is on a host now. An empty host stands for
+// the services' new host.
 func (r Request) CommandToKeep(host string, services ...string) string {
 	r.MoveData = lists.Filter(r.MoveData, func(name string) bool { return !slices.Contains(services, name) })
 	if host == "" {

@@ -42,12 +42,12 @@ type PrivateFile struct {
 // Describe implements Action.
 func (CheckReaders) Describe() (string, []string) { return "", nil }
 
-// CheckLateWrites looks at the writable mounts of the containers that have stopped only after their successors had started. It
-// fails if they have written to a replaced file, or to one of the mounts in Left, which no container has any more.
+// CheckLateWrites checks the writable mounts of old containers that stopped only after their successors had started. It fails if they
+// have written to a replaced file, or to one of the mounts in Left, which no container uses any more.
 type CheckLateWrites struct {
 	Host string
 	Left []string
-	// HoldsFiles is true if the host may hold replaced files.
+	// HoldsFiles is true if the host may still keep links to replaced files.
 	HoldsFiles bool
 }
 

@@ -4,7 +4,7 @@ package plan
 type JoinNetwork struct {
 	Host, Name                       string
 	Internal, EnableIPv4, EnableIPv6 bool
-	// HasPools is true for a host whose plugin needs Docker to have address pools.
+	// HasPools is true for a host whose plugin needs Docker to create the network with address pools.
 	HasPools bool
 }
 

@@ -24,15 +24,15 @@ type Plan struct {
 	Actions                    []Action
 	// MountQuestions must be answered before a plan can be made. The plan is refused until then.
 	MountQuestions []MountQuestion
-	// Overrides has the Compose file with which the actions run Compose for each host.
+	// Overrides holds each host's override file, with which the actions run Compose.
 	Overrides *override.Set
 	// Readiness says when the containers that the actions start are ready.
 	Readiness *readiness.Rules
-	// Successions says, by service, what replaces the containers that the actions stop. It is nil if connections cannot wait.
+	// Successions says, by service, what replaces the containers that the actions stop. It is nil if connections cannot be held.
 	Successions map[string]survey.Succession
 
-	// PolicyCheck has the policies with their missing networks, for the daemon to check before anything changes. It is nil
-	// without policies.
+	// PolicyCheck holds the policies, and those of their networks that do not exist yet, for the daemon to check before anything
+	// changes. It is nil without policies.
 	PolicyCheck *httpapi.Apply
 	// ReturnToBridge lists the commands that return the project to Docker's bridge, if the actions leave it.
 	ReturnToBridge []string
@@ -59,23 +59,23 @@ func (p *Plan) addProblem(added problem) {
 	}
 }
 
-// RefuseAs is refuse for a kind of error other than Forbidden.
+// RefuseAs is Refuse for a kind of error other than Forbidden.
 func (p *Plan) RefuseAs(kind cnm.Kind, format string, args ...any) {
 	p.Refuse(format, args...)
 	p.kind = kind
 }
 
-// Warn adds a warning, unless the plan has the same text already.
+// Warn adds a warning, unless it is a duplicate.
 func (p *Plan) Warn(format string, args ...any) {
 	lists.AddOnce(&p.Warnings, fmt.Sprintf(format, args...))
 }
 
-// Note adds a note, unless the plan has the same text already.
+// Note adds a note, unless it is a duplicate.
 func (p *Plan) Note(format string, args ...any) {
 	lists.AddOnce(&p.Notes, fmt.Sprintf(format, args...))
 }
 
-// Ask adds a question, unless the plan has the same text already.
+// Ask adds a question, unless it is a duplicate.
 func (p *Plan) Ask(format string, args ...any) {
 	lists.AddOnce(&p.Questions, fmt.Sprintf(format, args...))
 }
@@ -107,7 +107,7 @@ func (p *Plan) Include(part Plan) {
 	p.PolicyCheck = cmp.Or(part.PolicyCheck, p.PolicyCheck)
 }
 
-// WarnOrRefuse reports a fault. It only warns if the deployed project has that fault already, and refuses otherwise.
+// WarnOrRefuse reports a fault. It only warns if the fault is already deployed, and refuses otherwise.
 func (p *Plan) WarnOrRefuse(isAlreadyDeployed bool, format string, args ...any) {
 	if isAlreadyDeployed {
 		p.Warn(format, args...)

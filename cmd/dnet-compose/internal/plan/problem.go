@@ -7,8 +7,8 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 )
 
-// Merged is an argument of Plan.Refuse that names what a cause affects, such as a mount. A cause that affects twelve mounts then
-// gives one refusal that names them all.
+// Merged is an argument of Plan.Refuse that names the affected items, such as mounts. Refusals that differ only in their Merged
+// arguments are combined into one that names all the items.
 type Merged struct {
 	items []string
 	join  func([]string) string

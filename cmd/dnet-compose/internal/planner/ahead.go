@@ -10,16 +10,16 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 )
 
-// This file keeps a command from stopping a container while a service that it depends on is held.
+// This file keeps a command from stopping a container while its connections to a dependency are held, that is, delayed.
 //
-// One run of Compose stops a server, then its dependents, and only then starts them all. A dependent cannot finish its requests
-// while they wait in the server's hold, so the two would wait for each other until Docker kills the dependent. Such a server
-// therefore goes ahead: it gets its own step, and its dependents wait until it is ready.
+// One run of Compose stops a server, then its dependents, and only then starts them all. A dependent cannot finish its requests while
+// their connections to the server are held, so the two would wait for each other until Docker kills the dependent. Such a server
+// therefore "goes ahead": it gets its own step, and its dependents wait until it is ready.
 
 // needs maps each of a command's services to the result of Project.ListNeeded.
 type needs map[string][]string
 
-// comesAfter reports whether a service needs another that is not in its own unit.
+// comesAfter reports whether a service needs another service that does not need it in turn.
 func (n needs) comesAfter(service, other string) bool {
 	return slices.Contains(n[service], other) && !slices.Contains(n[other], service)
 }
@@ -46,8 +46,8 @@ func (p *planner) chooseServicesAhead(services []string, verb string) {
 	})
 }
 
-// isForecast reports whether a forecast matches for one of a service's containers, or for a dependency whose replacement restarts
-// the service. It is meant for the time before any step is planned.
+// isForecast reports whether matches is true for the forecast of one of a service's containers. It also checks the dependencies whose
+// replacement restarts the service. Call it before any step is planned.
 func (p *planner) isForecast(service, verb string, matches func(plan.Forecast) bool) bool {
 	for name, rule := range p.project.Services[service].DependsOn {
 		follows := rule.Restart || name == p.project.NamespaceOwnerOf(service)
@@ -61,7 +61,7 @@ func (p *planner) isForecast(service, verb string, matches func(plan.Forecast) b
 	})
 }
 
-// findAheadKey returns a name for a service's unit if that goes ahead, and otherwise "".
+// findAheadKey returns the first name in unitOf(service) if any of those services goes ahead, and otherwise "".
 func (p *planner) findAheadKey(service string) string {
 	if unit := p.needs.unitOf(service); len(lists.Intersect(unit, p.ahead)) > 0 {
 		return unit[0]
@@ -91,8 +91,8 @@ func (p *planner) sortByWaits(steps []project.Step) {
 	}
 }
 
-// planAwaitServers plans to wait for the servers that have gone ahead of some services. A service that listens on no port is
-// never held, so nothing waits for it.
+// planAwaitServers plans to wait for the servers that have gone ahead of the dependents. It skips a server that listens on no port,
+// because no connection to it can be held.
 func (p *planner) planAwaitServers(dependents []string) {
 	var wait plan.AwaitHealth
 

@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 )
 
-// FindChanging returns the services of a step whose containers Compose may change. Unlike the plan's forecast, it is
-// called just before the step, when the host has the new images. recreated lists the replicas that earlier steps have replaced.
+// FindChanging returns the services of a step whose containers Compose may change. Unlike the plan's forecast, it is called just
+// before the step, when the new images are on the host. recreated lists the replicas that earlier steps have replaced.
 func FindChanging(p *project.Project, overrides *override.Set, h *survey.Facts, r plan.Request, step plan.Start, recreated []project.Replica) []string {
 	if step.Verb != "up" {
 		return step.Services
@@ -57,7 +57,7 @@ func (p stepCheck) isUpToDate(h *survey.Facts, service string) bool {
 	})
 }
 
-// mayBeOutdated reports whether Compose may recreate a container, given the images that its host has now.
+// mayBeOutdated reports whether Compose may recreate a container, given the images that are on its host now.
 func (p stepCheck) mayBeOutdated(h *survey.Facts, service string, c survey.Container) bool {
 	hasOldImage := slices.ContainsFunc(p.project.ImageUses([]string{service}), func(use project.ImageUse) bool {
 		image := h.Images.Find(use.Name)
@@ -71,8 +71,8 @@ func (p stepCheck) mayBeOutdated(h *survey.Facts, service string, c survey.Conta
 		p.overrides.HasOldMounts(h, service, c) || hasOldNetworkOrVolume(p.project, service, c, nil)
 }
 
-// NeedsComposeAnyway reports whether Compose has something to say about a step that changes no container: a container
-// that is not healthy may fail a condition of depends_on, and Compose warns of orphans.
+// NeedsComposeAnyway reports whether Compose must run even for a step that changes no container. An unhealthy container may fail a
+// condition of depends_on, and Compose warns of orphans.
 func NeedsComposeAnyway(p *project.Project, h *survey.Facts, step plan.Start) bool {
 	return slices.ContainsFunc(h.Containers, func(c survey.Container) bool {
 		isInStep := slices.Contains(step.Services, c.Service(p.Name))
@@ -80,8 +80,8 @@ func NeedsComposeAnyway(p *project.Project, h *survey.Facts, step plan.Start) bo
 	})
 }
 
-// Protection lists the services of a step whose containers have the wanted settings and image, but that the local Compose may
-// recreate because another release has created them.
+// Protection lists the services of a step whose containers are up to date, but that the local Compose may recreate because it computes
+// another hash for them, as when another version of Compose has created them.
 type Protection struct {
 	// Idle services need nothing. Needy ones must be started, scaled, restarted or waited for.
 	Idle, Needy []string

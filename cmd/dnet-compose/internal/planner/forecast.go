@@ -131,8 +131,8 @@ func (p *planner) forecastRecreation(h *survey.Facts, service string, container 
 	}
 }
 
-// hasOldNetworkOrVolume reports whether a container lacks one of its service's networks or named volumes, or is on a
-// bridge network that an overlay replaces. Compose's checksum covers their keys, but not their names.
+// hasOldNetworkOrVolume reports whether a container does not use one of its service's networks or named volumes, or is on a bridge
+// network that an overlay replaces. Compose's checksum covers their keys, but not their names.
 func hasOldNetworkOrVolume(p *project.Project, service string, container survey.Container, replacedBridges []survey.Network) bool {
 	s := p.Services[service]
 	for key := range s.Networks {

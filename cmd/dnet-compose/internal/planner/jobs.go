@@ -42,8 +42,8 @@ func (p *planner) isReplacedOn(h *survey.Facts, service string) bool {
 	return slices.ContainsFunc(p.forecast(h, service, plan.Start{Verb: "up"}), func(f plan.Forecast) bool { return f.Outcome == plan.Recreated })
 }
 
-// checkJobsCanRun refuses to replace a container that requires a job whose hosts are all left out. The new version would start
-// without its migration.
+// checkJobsCanRun refuses to replace a container that requires a job if all of that job's hosts are skipped. The new version would
+// start without its migration.
 func (p *planner) checkJobsCanRun() {
 	for _, name := range p.Services {
 		job := p.findLeftOutJob(name)
@@ -56,8 +56,8 @@ func (p *planner) checkJobsCanRun() {
 	}
 }
 
-// findLeftOutJob returns one of the command's jobs that has no reachable host, and that a service requires, directly or through
-// other jobs. It returns "" if there is none.
+// findLeftOutJob returns a job of the command that a service requires, directly or through other jobs, and that cannot run because
+// none of its hosts is reachable. It returns "" if there is none.
 func (p *planner) findLeftOutJob(service string) string {
 	dependsOn := p.project.Services[service].DependsOn
 

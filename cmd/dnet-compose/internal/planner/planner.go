@@ -79,7 +79,7 @@ func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 
 	planner.checkAbsentHosts()
 	planner.Include(planner.files.CheckOwners())
-	if planner.Err() != nil { // the other checks would lack the facts of a host, or advise on another project's files
+	if planner.Err() != nil { // the other checks would run without a host's facts, or advise on another project's files
 		return &planner.Plan
 	}
 	if planner.askAboutMounts() {
@@ -153,7 +153,7 @@ func Run(p *project.Project, s survey.Survey, r plan.Request, host, service stri
 		return &planner.Plan
 	}
 
-	planner.NoRecreate = true // dependencies that have containers keep them
+	planner.NoRecreate = true // existing containers of dependencies are not recreated
 	planner.files.FreezeRolledBackFiles()
 	if planner.RolledBackTo(planner.project, service) != "" {
 		planner.Warn("service %q is rolled back, but run uses its definition in the Compose file, and the newer image",
@@ -301,8 +301,8 @@ func (p *planner) planImages(services []string) {
 	maps.Copy(p.skipsComposeDryRun, p.images.AwaitsImage)
 }
 
-// planSavedOverride plans to save the override in a checkout that is a host's directory. In any other, a plain "docker compose" is
-// the user's own development.
+// planSavedOverride plans to save the override in the checkout, if that is also a host's project directory. In any other checkout, a
+// plain "docker compose" is for the user's own development, and must not be affected.
 func (p *planner) planSavedOverride() {
 	if h := p.FindCheckoutHost(); h != nil {
 		p.Add(plan.WriteOverride{ListedName: h.ListedName()})

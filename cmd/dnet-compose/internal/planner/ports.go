@@ -13,11 +13,11 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// This file checks the host ports, and orders those that move from one service to another. Docker cannot publish a port that a dnet
-// service holds, and a dnet service holds its ports on all hosts until its last backend is gone.
+// This file checks the host ports, and orders the updates when a port moves from one service to another. Docker cannot publish a port
+// that a dnet service uses, and a dnet service keeps its ports on all hosts until its last backend is gone.
 
-// findPortHolders returns the containers of the project's other services on a host that block the given service: their
-// dnet service publishes a port that Docker is to publish for it.
+// findPortHolders returns the containers on a host that block a service. They belong to another of the project's services, whose dnet
+// service publishes a port that Docker must publish for this one.
 func (p *planner) findPortHolders(h *survey.Facts, service string) (holders []survey.Container) {
 	ports := p.overrides.DockerPorts(service)
 	for _, container := range h.Containers {
@@ -84,8 +84,8 @@ func (p *planner) planOrphansWithPorts() {
 	}
 }
 
-// describeInternalPorts returns a message if a service has ports, but only internal networks. Docker then silently opens
-// none of them. It returns "" otherwise.
+// describeInternalPorts returns a message if a service declares ports, but all its networks are internal. Docker then silently opens
+// none of the ports. It returns "" otherwise.
 func (p *planner) describeInternalPorts(service string) string {
 	s := p.project.Services[service]
 	if len(s.Ports) == 0 || len(s.Networks) == 0 {
@@ -101,7 +101,7 @@ func (p *planner) describeInternalPorts(service string) string {
 		"add a network that is not, or remove the ports", service, lists.Join(lists.SortedKeys(s.Networks)))
 }
 
-// isInternal reports whether one of a service's networks is internal. Only the hosts know that of an external network.
+// isInternal reports whether the network with a key is internal. For an external network, it looks at the service's first host.
 func (p *planner) isInternal(service, key string) bool {
 	declared := p.project.Model.Networks[key]
 	hosts := p.HostsOf(p.project, service)
@@ -152,5 +152,5 @@ func (p *planner) closesPortsOn(member httpapi.Host, want override.Reservation) 
 		return slices.Contains(have.Hosts, member.ID) && slices.Contains(s.IngressHosts, member.Name)
 	}
 
-	return len(s.IngressHosts) == 0 // hosts that the user has named go on
+	return len(s.IngressHosts) == 0 // a host list that the user has set stays in effect
 }

@@ -33,7 +33,7 @@ func (p *planner) noteDownHosts() {
 	}
 }
 
-// noteMissingNetworks notes a running container that lacks a network of its service, as after "docker network disconnect".
+// noteMissingNetworks notes a running container that is not connected to a network of its service, as after "docker network disconnect".
 func (p *planner) noteMissingNetworks(h *survey.Facts, service string) {
 	if p.RolledBackTo(p.project, service) != "" || !p.project.IsPlacedOn(h.Name, service) { // the files do not describe it
 		return
@@ -50,7 +50,7 @@ func (p *planner) noteMissingNetworks(h *survey.Facts, service string) {
 	}
 }
 
-// noteOrphans notes the services that still run although the Compose files no longer have them.
+// noteOrphans notes the services that still run although the Compose files no longer define them.
 func (p *planner) noteOrphans() {
 	isIgnored, _ := strconv.ParseBool(p.project.Model.Environment["COMPOSE_IGNORE_ORPHANS"]) // Compose reads it likewise
 	if isIgnored || len(p.Named) > 0 {

@@ -83,7 +83,7 @@ func (p *planner) listSurplus(s types.ServiceConfig) (ids []string) {
 	return ids
 }
 
-// listPublishedTCP returns as many of the TCP ports as a hold can have.
+// listPublishedTCP returns the TCP ports among ports, up to the limit for one hold.
 func listPublishedTCP(ports []project.HostPort) (out []netip.AddrPort) {
 	for _, port := range ports {
 		address, err := netip.ParseAddr(port.Address)
