@@ -22,7 +22,7 @@ import (
 
 // Options is a parsed command line.
 type Options struct {
-	// Request has the flags that matter to a plan. It lacks the selected services and the policies.
+	// Request holds the flags that matter to a plan. Its Services and Policies are not set.
 	plan.Request
 
 	Verb string
@@ -147,8 +147,8 @@ func parseRequest(call command.ComposeCall) plan.Request {
 	}
 }
 
-// FormatSelectors returns the flags with which a printed command selects the same project. It turns variables such as
-// COMPOSE_FILE into flags, because the shell in which the user pastes the command may not have them.
+// FormatSelectors returns the flags with which a printed command selects the same project. It turns variables such as COMPOSE_FILE
+// into flags, because they may not be set in the shell into which the user pastes the command.
 func FormatSelectors(call command.ComposeCall, selection target.Selection, loaded *composefile.Project) []string {
 	selectors := command.ComposeFlags{
 		"file":          call.Files,
@@ -188,7 +188,7 @@ func FormatFlags(flags command.ComposeFlags, except ...string) []string {
 		}
 
 		spelled := "--" + name
-		if strings.EqualFold(name, "no-tty") { // Compose's releases spell the long name differently
+		if strings.EqualFold(name, "no-tty") { // versions of Compose spell the long name differently
 			spelled = "-T"
 		}
 		for _, value := range flags[name] {
@@ -226,7 +226,7 @@ func (o Options) StepFlags(step plan.Start) []string {
 	switch step.Verb {
 	case "up":
 		return o.upFlags(step.Services)
-	case "restart": // the plan already has the dependent services
+	case "restart": // the plan already includes the dependent services
 		return append(o.ForwardFlags("no-deps"), "--no-deps")
 	default:
 		return o.ForwardFlags()

@@ -69,9 +69,9 @@ func (p *Project) SharesSource(v types.ServiceVolumeConfig) func(types.ServiceCo
 	}
 }
 
-// DataLocation is a place where a service has data on a host. It has either a path or a volume.
+// DataLocation is a place where a service stores data on a host. Either Path or Volume is set.
 type DataLocation struct {
-	// Path is the source of a bind mount, volume the name of a volume, and target the mount point of an anonymous one.
+	// Path is the source of a bind mount, Volume the name of a volume, and Target the mount point of an anonymous one.
 	Path, Volume, Target string
 }
 

@@ -12,19 +12,19 @@ import (
 	"github.com/docker/libnetwork/cmd/internal/inputfile"
 )
 
-// FileName is the file in a project's directory that says which host runs what, unless the command has a target.
+// FileName is the file in a project's directory that says which host runs what, unless --target selects an environment.
 const FileName = "compose.hosts"
 
 // selectorLine matches a line that stands for one of the flags with which Compose selects a project.
 var selectorLine = regexp.MustCompile(`^\s*project\s*:\s*(name|file|env-file|profile)(?:\s+(.*?))?\s*$`)
 
-// File is a compose.hosts, or the file that a target has in its place.
+// File is a compose.hosts, or the file that replaces it for an environment (--target).
 type File struct {
 	// Target is empty for compose.hosts.
 	Target, Text string
 }
 
-// Selectors has the values of a file's selector lines. The paths are relative to the file, unless they are absolute.
+// Selectors holds the values of a file's selector lines. The paths are relative to the file, unless they are absolute.
 type Selectors struct {
 	Name                      string
 	Files, EnvFiles, Profiles []string
@@ -73,7 +73,7 @@ func (f File) ParseSelectors() (Selectors, error) {
 		}
 	}
 
-	// Otherwise the target would get the containers or the data of the checkout's other deployments.
+	// Otherwise this environment would get the containers or the data of the checkout's other environments.
 	if f.Target != "" && (selectors.Name == "" || !hasDirectory) {
 		name := loader.NormalizeProjectName("shop-" + f.Target)
 		return selectors, Invalidf("%s: a target must name its project and its directory, with lines such as:\nproject: name %s\n%s",
@@ -83,7 +83,8 @@ func (f File) ParseSelectors() (Selectors, error) {
 	return selectors, nil
 }
 
-// isMisspelt reports whether a line that is no selectorLine begins like a line of the project or of a service, and is none.
+// isMisspelt reports whether a line begins like a line of the project or of a service, but is not a valid one. The caller must have
+// ruled out a selectorLine.
 func isMisspelt(line string) bool {
 	isServiceLine := optionLine.MatchString(line) && strings.Fields(line)[0] == "service"
 
@@ -129,8 +130,8 @@ func (f File) splitLines() []string {
 	return lines
 }
 
-// formatForRecord returns the file's text as the project's record has it: without the selector lines, which need the project's
-// files, and with the name in the directory.
+// formatForRecord returns the file's text as the project's record stores it. The selector lines are left out, because they need the
+// project's files. The directory is written with the project's name filled in.
 func (f *hostsFile) formatForRecord() string {
 	lines := strings.Split(f.source.Text, "\n")
 	for i, line := range f.source.splitLines() {

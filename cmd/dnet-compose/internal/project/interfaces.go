@@ -23,8 +23,8 @@ func (p *Project) ReadsDockerPorts(s types.ServiceConfig) bool {
 	return slices.ContainsFunc(s.Volumes, IsDockerSocket) && !p.HasServiceOption(s.Name, OptDockerAPI)
 }
 
-// LeavesPortToProxy reports whether a service is set up for Traefik or nginx-proxy, and does not tell them its port. It is
-// false in a project whose proxy has OptDockerAPI.
+// LeavesPortToProxy reports whether a service is set up for Traefik or nginx-proxy, and does not tell them its port. It is false if
+// any service of the project uses OptDockerAPI.
 func (p *Project) LeavesPortToProxy(s types.ServiceConfig) bool {
 	if slices.ContainsFunc(p.All(), func(name string) bool { return p.HasServiceOption(name, OptDockerAPI) }) {
 		return false
@@ -59,7 +59,7 @@ func (p *Project) EnvironmentOf(service string) types.MappingWithEquals {
 	return resolved.Services[service].Environment
 }
 
-// ManagesNetwork reports whether a service has NET_ADMIN. Such a service usually has rules or routes that name eth0.
+// ManagesNetwork reports whether a service is granted NET_ADMIN. Such a service usually sets up rules or routes that name eth0.
 func ManagesNetwork(s types.ServiceConfig) bool {
 	return s.Privileged || slices.ContainsFunc(s.CapAdd, func(capability string) bool {
 		name := strings.TrimPrefix(strings.ToUpper(capability), "CAP_")
@@ -67,9 +67,8 @@ func ManagesNetwork(s types.ServiceConfig) bool {
 	})
 }
 
-// FindPortReader returns why a proxy may read the project's ports from Docker, or "". mayHaveProxy reports that for one
-// of the project's external networks.
-// countsSockets takes each service that mounts Docker's socket for a proxy.
+// FindPortReader returns why a proxy may read the project's ports from Docker, or "". mayHaveProxy reports whether such a proxy may be
+// on one of the project's external networks. With countsSockets, each service that mounts Docker's socket counts as a proxy.
 func (p *Project) FindPortReader(mayHaveProxy func(key string) bool, countsSockets bool) string {
 	for _, name := range p.All() {
 		s := p.Services[name]

@@ -33,20 +33,19 @@ const LabelProject = "com.docker.compose.project"
 // LabelWorkingDir is the label in which Compose names the directory of a container's project.
 const LabelWorkingDir = LabelProject + ".working_dir"
 
-// LabelMounts is the container label that changes when one of a service's mounts has been replaced, so that Compose
-// recreates the container. Its value is a checksum of the mounted files, followed by InjectedMark and a checksum of the
-// injected values if there are any. If a container is out of date although these are the same, as after its directory
-// was replaced, a dot and that container's ID follow.
+// LabelMounts is the container label that changes when one of a service's mounts has been replaced, so that Compose recreates the
+// container. Its value is a checksum of the mounted files. If there are injected values, InjectedMark and their checksum follow. If a
+// container is out of date although both checksums match, as after its directory was replaced, a dot and that container's ID follow.
 //
 // The name must not begin with "dnet.", because the daemon warns of each such label that it does not know.
 const LabelMounts = "dnet-compose.mounts"
 
-// LabelSourceCheck is the container label that says whether a service with NET_ADMIN has the source check: "true" or "false".
-// A container without it has the check.
+// LabelSourceCheck is the container label that says whether the source check is on for a service with NET_ADMIN: "true" or "false".
+// Without the label, the check is on.
 const LabelSourceCheck = "dnet-compose.source-check"
 
 // LabelComposeService is the label in which Compose names the service of a container.
 const LabelComposeService = "com.docker.compose.service"
 
-// LabelComposeVersion is the label in which Compose names its own release.
+// LabelComposeVersion is the label in which Compose names its own version.
 const LabelComposeVersion = "com.docker.compose.version"

@@ -68,15 +68,15 @@ func (p *Project) checkMountOption(o lineOption) error {
 	return lineError(p.FileName(), o.line, "service %q has no %s at %q under volumes; %s", o.key, kind, target, spelling.Hint(target, targets))
 }
 
-// AllowsSeparateCopies reports whether a service has OptOwnData for one of its mounts of some data.
+// AllowsSeparateCopies reports whether compose.hosts sets OptOwnData for a mount through which a service uses the given data.
 func (p *Project) AllowsSeparateCopies(service string, data DataLocation) bool {
 	return p.HasServiceOption(service, OptOwnData) || slices.ContainsFunc(p.Services[service].Volumes, func(v types.ServiceVolumeConfig) bool {
 		return p.DataLocationOf(v) == data && p.HasServiceOption(service, FormatMountOption(OptOwnData, v.Target))
 	})
 }
 
-// ExplainBareOwnData returns an error for each line of compose.hosts that has OptOwnData without a path, with the line that
-// replaces it.
+// ExplainBareOwnData returns an error for each line of compose.hosts that uses OptOwnData without a path. The error suggests a
+// replacement line.
 func (p *Project) ExplainBareOwnData() (problems []error) {
 	for _, bare := range lists.Filter(p.serviceOptions, func(o lineOption) bool { return o.option == OptOwnData }) {
 		var words []string

@@ -24,8 +24,8 @@ func (p *Project) NamespaceOwnerOf(service string) string {
 // IsSidecar reports whether a service joins the network namespace of another.
 func (p *Project) IsSidecar(service string) bool { return p.NamespaceOwnerOf(service) != "" }
 
-// WithSidecars returns the given services, followed by their sidecars. It leaves out a sidecar whose profile is neither active nor
-// one of its owner's.
+// WithSidecars returns the given services, followed by their sidecars. A sidecar is included only if it is active, or shares a profile
+// with its owner.
 func (p *Project) WithSidecars(services []string) []string {
 	unit := slices.Clone(services)
 	sidecars := lists.Filter(p.All(), func(name string) bool {

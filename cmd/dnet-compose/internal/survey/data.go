@@ -31,7 +31,7 @@ func (h *Facts) HasVolume(p *project.Project, v types.ServiceVolumeConfig) bool 
 	return v.Type == types.VolumeTypeVolume && v.Source != "" && h.FindVolume(p.Model.Volumes[v.Source].Name) != nil
 }
 
-// HasDefinition reports whether a volume has the driver, options and labels that the Compose file gives it.
+// HasDefinition reports whether a volume's driver, options and labels match the Compose file.
 func (v *Volume) HasDefinition(want types.VolumeConfig) bool {
 	return v.HasStorage(want) && maps.Equal(lists.WithoutPrefixed("com.docker.compose.", v.Labels), want.Labels)
 }
@@ -57,12 +57,12 @@ func (h *Facts) FindVolume(name string) *Volume {
 	return nil
 }
 
-// HasData reports whether a host is known to have a volume or path.
+// HasData reports whether a volume or path is known to exist on a host.
 func (h *Facts) HasData(d project.DataLocation) bool {
 	return h.FindVolume(d.Volume) != nil || h.Paths[d.Path] == Directory || h.Paths[d.Path] == File || h.Storage.Places[d.Path].Exists
 }
 
-// LacksData reports whether a host is known not to have some data.
+// LacksData reports whether a volume or path is known to be missing on a host.
 func (h *Facts) LacksData(location versions.Location) bool {
 	if location.Volume != "" {
 		return h.FindVolume(location.Volume) == nil
@@ -91,8 +91,8 @@ func (h *Facts) FindMark(location versions.Location) *datamove.Mark {
 	return h.Storage.Places[h.PathOf(location)].Mark
 }
 
-// ListDataPaths returns the paths on a host at which a project has data, has had data, or is about to get data. hasData is
-// false if there is no such data on any host.
+// ListDataPaths returns the paths on a host where a project's data is, was, or is about to be stored. hasData is false if neither the
+// project nor its record names any such data.
 func (s Survey) ListDataPaths(p *project.Project, h *Facts) (paths []string, hasData bool) {
 	var locations []versions.Location
 	for _, service := range p.Services {
@@ -172,8 +172,9 @@ func (s Survey) RunsProject(name string) bool {
 	return slices.ContainsFunc(s.Hosts, func(h *Facts) bool { return len(h.Services(name)) > 0 })
 }
 
-// TakesOver reports whether a command passes the data and networks of another project to p. The other project must have no
-// containers. Either --take-over names it (named is that flag's value), or the user has given its directory to p.
+// TakesOver reports whether a command transfers the data and networks of another project to p. That requires that no container of the
+// other project exists. In addition, --take-over must name the other project (named is the flag's value), or p alone must now claim
+// its directory.
 func (s Survey) TakesOver(p *project.Project, other *versions.Record, named string) bool {
 	hasDirectory := slices.ContainsFunc(s.ListedHosts(), func(h *Facts) bool {
 		return other.HasUsedHost(h.ID) && slices.ContainsFunc(h.Ownership.Claims, func(claim mounted.Claim) bool {

@@ -28,10 +28,10 @@ type UntrackedMount struct {
 	// IsInsideData is true if the path lies inside another writable mount that dnet does not copy.
 	IsInsideData bool
 
-	// IsLacking is true if a host lacks the path, and one of the command's services mounts it there.
+	// IsLacking is true if the path is missing on a host where one of the command's services mounts it.
 	IsLacking bool
-	// Exists, HasCopies and HasData are true if any host that has answered has the path, has dnet's copies there, or has
-	// anything else there.
+	// Exists, HasCopies and HasData describe the hosts that have answered. Exists is true if the path exists on any of them. HasCopies
+	// is true if it contains files that dnet has copied. HasData is true if a container has added, changed or deleted files there.
 	Exists, HasCopies, HasData bool
 	// IsCompared is true if the hosts' files were compared with the checkout's. IsEqual is the result.
 	IsCompared, IsEqual bool
@@ -79,7 +79,7 @@ func (m UntrackedMount) decideWithoutData() (_ versions.MountState, needsAnswer 
 	isOnNoHost := m.IsLacking && !m.Exists
 
 	switch {
-	case !m.IsLacking && !m.Exists: // the command does not concern it
+	case !m.IsLacking && !m.Exists: // the command deploys it to no host
 		return m.Recorded, false
 	case m.IsOutOfReach && !m.HasCopies && !m.IsFile: // the checkout's files must not stand in for lost data
 		return versions.Uncopied, false

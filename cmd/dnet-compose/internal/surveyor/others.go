@@ -11,8 +11,9 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// readOthers fills s.found.Others for a command that creates containers or deletes volumes. The records are large, so a project
-// that has only names of its own reads them only until it has its data and networks.
+// readOthers fills s.found.Others for a command that creates containers or deletes volumes. The records are large, so it reads them
+// only if the project could collide with another: it uses a name or path that is not specific to it, or it gets a new mount or
+// network. Scope.Others forces the read.
 func (s *surveyor) readOthers(ctx context.Context) error {
 	createsContainers := s.want.Cluster && s.want.Lock && len(s.want.Files) > 0
 	if s.store == nil {
@@ -35,7 +36,7 @@ func (s *surveyor) readOthers(ctx context.Context) error {
 	return err
 }
 
-// getsNewResources reports whether a service has a mount or a network that it lacked in the last deployment.
+// getsNewResources reports whether a service's mounts or networks differ from those of the last deployment.
 func (s *surveyor) getsNewResources() bool {
 	record := s.found.Record
 	if record == nil || record.Outline == nil || len(record.Services) == 0 {
@@ -52,7 +53,7 @@ func (s *surveyor) getsNewResources() bool {
 	return false
 }
 
-// readAllProjects returns the parts of all projects' records that this project's keepers have. It asks them only once.
+// readAllProjects returns the parts of all projects' records that this project's keepers store. It asks them only once.
 func (s *surveyor) readAllProjects(ctx context.Context) (_ []*versions.Record, err error) {
 	if !s.hasAllParts {
 		ctx, cancel := fleet.WithRequestTimeout(ctx)
@@ -65,8 +66,8 @@ func (s *surveyor) readAllProjects(ctx context.Context) (_ []*versions.Record, e
 	return s.allParts, err
 }
 
-// readUnlistedParts reads the records on administrator hosts that compose.hosts does not list. A network spans the cluster, and
-// only its project's hosts know it while that project is down. Like the rest of such a host's survey, this may fail.
+// readUnlistedParts reads the records on administrator hosts that compose.hosts does not list. A network spans the cluster, but while
+// its project is down, only that project's hosts know who uses it. Errors are ignored, as in the rest of such a host's survey.
 func (s *surveyor) readUnlistedParts(ctx context.Context, hosts []*fleet.Host) {
 	if !s.project.MayShare() {
 		return

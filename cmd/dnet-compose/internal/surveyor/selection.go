@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 )
 
-// selectFiles completes a configuration with the mounts of which the hosts get only some files, and with these files. s.project
-// must have the configuration so far.
+// selectFiles adds to a configuration the mounts of which the hosts get only some files, and the names of these files. s.project must
+// already use the configuration found so far.
 func (s *surveyor) selectFiles(ctx context.Context, found project.Configuration) project.Configuration {
 	p := s.project
 	copied := p.CopiedMounts(p.All())
@@ -20,7 +20,7 @@ func (s *surveyor) selectFiles(ctx context.Context, found project.Configuration)
 
 	if isCopied && p.HasFiles() && len(copied) > 0 {
 		for _, path := range s.fleet.ListOtherTargetsFiles(ctx) {
-			onHosts, _ := mounted.Rebase(path, p.LocalPath(p.Directory()), p.Directory()) // no mount has any other path
+			onHosts, _ := mounted.Rebase(path, p.LocalPath(p.Directory()), p.Directory()) // paths outside the project are never copied
 			found.Withheld = append(found.Withheld, onHosts)
 		}
 	}

@@ -121,8 +121,8 @@ func (s *surveyor) isUsedInCheckout(root string) bool {
 	return isRecorded || s.found.LocalMarks[root] != nil || s.isMountedInCheckout(root)
 }
 
-// compareUnrecorded compares a mount in the checkout with the files that hosts have there. It compares nothing unless the command
-// deploys the mount to all these hosts, because only then do they record the equal files as dnet's copies.
+// compareUnrecorded compares a mount in the checkout with the hosts' files at the same path. It compares only if the command deploys
+// the mount to every host on which the path exists, because only then do the hosts record the equal files as dnet's copies.
 func (s *surveyor) compareUnrecorded(ctx context.Context, root string, reports []mounted.Report) (isCompared, isEqual bool, _ error) {
 	var holders []*fleet.Host
 	for i, h := range s.fleet.ListReceivers() {

@@ -16,8 +16,8 @@ import (
 	"github.com/docker/libnetwork/cmd/internal/inputfile"
 )
 
-// ListOthersFiles returns the existing env files and secrets of the directory's other targets that a loaded project does not have
-// too. A default .env that no target uses is the developer's, and is among them unless a service mounts it by its name.
+// ListOthersFiles returns the existing env files and secrets of the directory's other environments, except those that a loaded project
+// uses too. A default .env that no environment uses is the developer's. It is included unless a service mounts it by its name.
 func (s Selection) ListOthersFiles(ctx context.Context, loaded *composefile.Project) []string {
 	if !s.HasFile {
 		return nil
@@ -28,7 +28,7 @@ func (s Selection) ListOthersFiles(ctx context.Context, loaded *composefile.Proj
 		others = append(others, development)
 	}
 	for _, name := range append([]string{""}, s.Targets...) {
-		other, _ := readDirectory(Flags{Target: name}, filepath.Dir(s.Path)) // a target that cannot be read names no file
+		other, _ := readDirectory(Flags{Target: name}, filepath.Dir(s.Path)) // an unreadable environment names no file
 		if name != s.Target && other.HasFile {
 			others = append(others, other.listPrivateFiles(ctx)...)
 		}
@@ -59,7 +59,7 @@ func isMounted(loaded *composefile.Project, path string) bool {
 	return false
 }
 
-// listPrivateFiles returns the env files and secrets of a target, whose lines have not been applied yet.
+// listPrivateFiles returns the env files and secrets of an environment whose selector lines have not been applied yet.
 func (s Selection) listPrivateFiles(ctx context.Context) []string {
 	directory := filepath.Dir(s.Path)
 
@@ -82,7 +82,7 @@ func (s Selection) listPrivateFiles(ctx context.Context) []string {
 		return slices.Concat(envFiles, listPrivateFilesOf(loaded))
 	}
 
-	// The checkout may lack that target's variables.
+	// That environment's variables may not be set in this checkout, so read the files without them.
 	return slices.Concat(envFiles, lists.FlatMap(s.Files, func(file string) []string { return listLiteralFiles(file, filepath.Dir(s.Files[0])) }))
 }
 
@@ -117,7 +117,7 @@ func listLiteralFiles(file, directory string) []string {
 	for _, service := range document.Services {
 		for _, item := range append([]*yaml.Node{&service.EnvFile}, service.EnvFile.Content...) {
 			var long struct{ Path string }
-			if item.Decode(&long) != nil { // it has the short syntax
+			if item.Decode(&long) != nil { // it uses the short syntax
 				_ = item.Decode(&long.Path)
 			}
 			names = append(names, long.Path)
