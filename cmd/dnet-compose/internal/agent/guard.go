@@ -17,9 +17,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// Docker does not restart a container that a client has stopped. So before a command stops one in order to replace it, it
-// names the container to a guard. That is a process of its own, which outlives a dropped connection, a killed command and a
-// killed agent. If its input ends before the command has finished the step, it starts the service again.
+// Docker does not restart a container that a client has stopped. So before a command stops one in order to replace it, it registers
+// the container with a guard. The guard is a separate process, which outlives a dropped connection, a killed command and a killed
+// agent. If its input ends before the command has finished the step, it starts the service again.
 
 // GuardFlag is the only argument with which this program must call ServeGuard.
 const GuardFlag = "--guard"
@@ -29,9 +29,9 @@ const turnTime = time.Minute
 
 // Guards keeps services running if a command ends in the middle of a step.
 type Guards interface {
-	// Guard names a container that the command is about to stop.
+	// Guard registers a container that the command is about to stop.
 	Guard(context.Context, Guarded) error
-	// EndGuard forgets all containers that Guard has named.
+	// EndGuard forgets all containers that Guard has registered.
 	EndGuard(context.Context) error
 }
 
@@ -109,7 +109,7 @@ func (g *guardProcess) send(update guardUpdate) error {
 	return g.updates.Encode(update)
 }
 
-// close ends the guard's input. It leaves a guard that has work to do running.
+// close ends the guard's input. If containers are still registered, the guard keeps running. Otherwise close waits for it to exit.
 func (g *guardProcess) close() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
 )
 
-// jobStartTime is how long a guard allows for a job that a killed command has just asked Docker to start.
+// jobStartTime is how long a guard waits for a job to appear, in case the command was killed just after it asked Docker to start one.
 const jobStartTime = 3 * time.Second
 
 // errJobRuns means that a container must not start yet.

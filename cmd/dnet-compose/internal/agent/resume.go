@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// resumePause is the time between two looks at a container that may be stopping.
+	// resumePause is the shortest time between two checks of a container that may be stopping.
 	resumePause = 100 * time.Millisecond
 	// killTime is added to a container's stop timeout, for Docker to kill it.
 	killTime = 20 * time.Second
@@ -66,8 +66,8 @@ func (c replica) isRunning() bool {
 	return slices.Contains([]string{"running", "paused", "restarting"}, c.State.Status)
 }
 
-// Resume waits until some containers have stopped, and starts each of them or its successor. It changes containers only in a
-// function that it passes to exclusively. It gives up when that returns false, which means that another command has taken over.
+// Resume waits until some containers have stopped, and starts each of them or its successor. It makes every change inside a call of
+// exclusively. If exclusively returns false, another command has taken over, and Resume gives up.
 func Resume(ctx context.Context, docker http.RoundTripper, writes Writes, guarded []Guarded, exclusively func(act func()) bool) {
 	began := time.Now()
 	waitingSince := began // the time limit does not run while a job does
@@ -137,8 +137,8 @@ func (g Guarded) resume(ctx context.Context, docker http.RoundTripper, writes Wr
 	return true, err
 }
 
-// choose returns the container of a stopped replica that is to run. A successor that has run may have converted the data, so
-// it is preferred. The guarded container is next, and a successor that has never run is last.
+// choose returns which container of a stopped replica to start. A successor that has run may have converted the data, so it is
+// preferred. The guarded container is next, and a successor that has never run is last.
 func (g Guarded) choose(containers []replica) (_ replica, isFound bool) {
 	for _, matches := range []func(replica) bool{
 		func(c replica) bool { return c.ID != g.ID && c.State.StartedAt.After(g.StartedAt) },
@@ -153,7 +153,7 @@ func (g Guarded) choose(containers []replica) (_ replica, isFound bool) {
 	return replica{}, false
 }
 
-// inspectLabelled returns the containers of a project that have some labels.
+// inspectLabelled returns the containers of a project that carry the given labels.
 func inspectLabelled(ctx context.Context, docker http.RoundTripper, project string, labels map[string]string) (containers []replica, _ error) {
 	filters, _ := json.Marshal(map[string][]string{"label": {"com.docker.compose.project=" + project}}) // strings always encode
 

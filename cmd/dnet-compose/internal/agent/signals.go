@@ -31,8 +31,8 @@ func (c *Client) IgnoresSignal(ctx context.Context, q SignalQuery) (bool, error)
 	return call[bool](ctx, c, "/signal", q, nil)
 }
 
-// ignoresSignal reports whether the kernel discards a signal to a process. It does so if the process has asked for that, or is
-// PID 1 of its namespace and neither catches nor blocks the signal. The result is false if the process cannot be read.
+// ignoresSignal reports whether the kernel discards a signal to a process. It does so if the process ignores the signal, or is PID 1
+// of its namespace and does not catch it. A blocked signal is never discarded. The result is false if the process cannot be read.
 func ignoresSignal(proc fs.FS, pid string, signal int) bool {
 	text, _ := fs.ReadFile(proc, pid+"/status")
 

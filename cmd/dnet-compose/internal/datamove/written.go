@@ -16,11 +16,11 @@ type WriteQuery struct {
 	Since time.Time
 }
 
-// FindWritten returns a regular file below the paths whose inode has changed since the time, or a directory that was renamed since.
-// It returns "" if there is none.
+// FindWritten returns a regular file below the paths whose inode has changed since the time, or a directory that was renamed since. It
+// returns "" if there is none.
 //
-// PID files and other changes of directories do not count, because a database that only fails to start causes both. A new file
-// counts, because a migration of SQLite may exist only in its write-ahead log.
+// Changes to PID files do not count, nor do changes to directories other than a rename, because a database that only fails to start
+// causes both. A new file counts, because a migration of SQLite may exist only in its write-ahead log.
 func FindWritten(ctx context.Context, q WriteQuery) (string, error) {
 	for _, path := range q.Paths {
 		root, err := filepath.EvalSymlinks(path)

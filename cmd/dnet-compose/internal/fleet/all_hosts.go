@@ -29,8 +29,8 @@ const (
 	ForDockerClient
 )
 
-// NewVirtualHost returns a host that is no machine: its Docker API requests go to transport. Docker's client can be run
-// for it as for a real host.
+// NewVirtualHost returns a host that is not a machine: its Docker API requests go to transport. Docker's client can be run for it as
+// for a real host.
 func (f *Fleet) NewVirtualHost(name string, transport http.RoundTripper) *Host {
 	h := f.newHost(name)
 	h.Link.Docker = transport

@@ -30,16 +30,16 @@ const AllNetworks = ""
 // Fleet holds the command's connections to the hosts.
 type Fleet struct {
 	Config
-	// Listed are the hosts in compose.hosts, and hostsFile is the name that this file has.
+	// Listed are the hosts in compose.hosts, and hostsFile is the actual name of that file.
 	Listed      []project.Host
 	hostsFile   string
 	projectName string
 	withdrawer  *withdrawer
-	// relabeler lacks its transport, which differs for each host.
+	// relabeler is a template without a transport, which differs for each host.
 	relabeler relabeler
 
 	checkout project.Checkout
-	// own is this machine, with only its agent and its daemon. standing has that host once it has begun to deploy in place.
+	// own is this machine, with only its agent and its daemon. standing contains that host once it has begun to deploy in place.
 	own      Host
 	standing []*Host
 	// ownInfo is nil until the daemon of own has been asked.
@@ -50,16 +50,16 @@ type Fleet struct {
 	// for this machine's.
 	DaemonID, DaemonAddress string
 
-	// Hosts are the hosts in compose.hosts that have answered. Unreachable has the errors of the others, by name.
+	// Hosts are the hosts in compose.hosts that have answered. Unreachable holds the errors of the others, by name.
 	Hosts       []*Host
 	Unreachable map[string]error
-	// checkoutHosts has the host with the checkout, if that has Docker but is not listed. engines has the user's own Docker.
-	// Each has at most one element.
+	// checkoutHosts holds the host with the checkout, if that runs Docker but is not listed. engines holds the user's own Docker. Each
+	// contains at most one element.
 	checkoutHosts, engines []*Host
-	// opened has all hosts that are to be closed.
+	// opened lists all hosts that are to be closed.
 	opened []*Host
 
-	// locked has the hosts whose lock LockProject has taken.
+	// locked lists the hosts whose lock LockProject has taken.
 	locked []*Host
 }
 
@@ -76,14 +76,14 @@ type Config struct {
 
 	// ReadListings is mounted.ReadListings on this machine.
 	ReadListings func(context.Context, mounted.ListingQuery) map[string]mounted.Listing
-	// ListOtherTargetsFiles returns the paths in the checkout of the env files and secrets that only other targets use.
+	// ListOtherTargetsFiles returns the paths in the checkout of the env files and secrets that only other environments use.
 	ListOtherTargetsFiles func(context.Context) []string
 	// MachineID identifies this machine. If that deploys in place, the fleet replaces it with the daemon's ID.
 	MachineID func() string
 	// Memory is where this machine remembers the data of the projects that it has deployed.
 	Memory *mounted.Store
-	// WorkingDir is the project's directory as Compose sees it here. IsInDirectory is true if that is also where the path of the
-	// project's directory on the hosts leads on this machine.
+	// WorkingDir is the project's directory as Compose sees it here. IsInDirectory is true if the project's path on the hosts resolves
+	// to that same directory on this machine.
 	WorkingDir    string
 	IsInDirectory bool
 }
@@ -103,7 +103,7 @@ func New(p *project.Project, config Config) *Fleet {
 	}
 }
 
-// newHost returns a host that has the agent and the daemon of this machine, and no Docker yet.
+// newHost returns a host that uses the agent and the daemon of this machine, and no Docker yet.
 func (f *Fleet) newHost(name string) *Host {
 	h := &Host{Facts: survey.Facts{Name: name}, Index: len(f.opened), Link: f.own.Link, projectName: f.projectName, dnetCommand: f.DnetCommand}
 	h.Gate = &gate{host: h, withdraw: f.withdrawer.withdraw}
@@ -182,7 +182,7 @@ func (f *Fleet) connectHost(ctx context.Context, h *Host, line project.Host, nee
 	return checkRelease(h.Name, h.Version)
 }
 
-// checkIdentity refuses a host that a recorded line does not mean. A name, an address or a Docker context may lead
+// checkIdentity refuses a host that is not the one for which a line was recorded. A name, an address or a Docker context may lead
 // elsewhere on this machine than on the one that has deployed.
 func checkIdentity(ctx context.Context, h *Host, line project.Host) error {
 	if len(line.Members) == 0 {
@@ -190,7 +190,7 @@ func checkIdentity(ctx context.Context, h *Host, line project.Host) error {
 	}
 
 	isMeant := func(member versions.Member) bool { return member.ID == h.ID }
-	if h.ID == "" { // its dnet is down, or it has none
+	if h.ID == "" { // its dnet is down, or not installed
 		info, err := Get[struct{ Name string }](ctx, h, "/info")
 		if err != nil {
 			return err

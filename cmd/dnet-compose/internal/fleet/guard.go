@@ -32,8 +32,9 @@ type stopGuard struct {
 	isArmed bool
 }
 
-// Guard makes the host start a service again if the command stops one of its running containers, and then ends before EndGuard.
-// stays is true if the service is to run on this host. The host then also starts the successor of a container that had exited.
+// Guard makes the host restart a service if the command stops one of its running containers, and then exits without calling EndGuard.
+// stays is true if the service is to keep running on this host. In that case, the host also starts the successor of a container that
+// had already exited.
 func (g *gate) Guard(service string, stays bool) {
 	g.guard.mu.Lock()
 	defer g.guard.mu.Unlock()

@@ -54,7 +54,7 @@ func (f *Fleet) ExpectSuccessors(successions map[string]survey.Succession) {
 	k.project, k.successions, k.daemon = f.projectName, successions, f.Daemon
 }
 
-// EndHolds lets the connections that still wait be refused. It ignores failures, because the holds expire anyway.
+// EndHolds ends all holds, so connections that still wait are refused. It ignores failures, because the holds expire anyway.
 func (f *Fleet) EndHolds() {
 	k := &f.withdrawer.holder
 	k.mu.Lock()
@@ -70,7 +70,7 @@ func (f *Fleet) EndHolds() {
 }
 
 // findSuccession returns what takes a container's place, and whether its clients must wait for that. isReplaced is true if other
-// backends take over the connections to its VIP. The ports that only this container publishes must be held even then.
+// backends take over the connections to its VIP. Even then, connections to the ports that only this container publishes must be held.
 func (k *holder) findSuccession(h *Host, id string, container Details, isReplaced bool) (survey.Succession, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -193,8 +193,8 @@ func (k *holder) write(ctx context.Context) (err error) {
 	return err
 }
 
-// hold makes new connections wait for a container's successor, if it has one, and drains the open ones. It returns a function that
-// ends the hold. A failure is only a warning, since it must be possible to replace containers on a damaged cluster.
+// hold makes new connections wait for a container's successor, if one is expected, and drains the open connections. It returns a
+// function that ends the hold. A failure is only a warning, since it must be possible to replace containers on a damaged cluster.
 func (w *withdrawer) hold(ctx context.Context, h *Host, id string, container Details, isReplaced bool) (undo func()) {
 	s, mustWait := w.holder.findSuccession(h, id, container, isReplaced)
 	if !mustWait {
@@ -217,7 +217,7 @@ func (w *withdrawer) hold(ctx context.Context, h *Host, id string, container Det
 	}
 }
 
-// drainHeld waits until a held container has no connection at its ports, and at most for MaxDrainTime. It gets no new ones.
+// drainHeld waits until the open connections to a container's ports have closed, for at most MaxDrainTime. The hold keeps new ones away.
 func drainHeld(ctx context.Context, h *Host, container Details, ports []uint16) {
 	ctx, cancel := context.WithTimeout(ctx, MaxDrainTime) // the gate looks at the caller's context itself
 	defer cancel()

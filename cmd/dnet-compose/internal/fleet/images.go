@@ -18,7 +18,7 @@ const LargeTransfer = 10e6
 // imageExporter is the type of images.Docker.Export.
 type imageExporter func(ctx context.Context, id string, selection images.Selection, to io.Writer) error
 
-// newImageExporter returns a function that has an agent export an image from the Docker at a socket of its machine.
+// newImageExporter returns a function that makes an agent export an image from the Docker at a socket of its machine.
 func newImageExporter(exporter agent.Host, socket string) imageExporter {
 	return func(ctx context.Context, id string, selection images.Selection, to io.Writer) error {
 		return exporter.ExportImage(ctx, agent.ImageQuery{Socket: socket, ID: id, Selection: selection}, to)

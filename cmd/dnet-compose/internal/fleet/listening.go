@@ -6,8 +6,8 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 )
 
-// ListListeningPorts returns the ports on which an inspected container accepts clients from outside itself, in order. A
-// container that does not run has none. It fails with cnm.Unsupported if the host cannot tell.
+// ListListeningPorts returns the ports on which an inspected container accepts clients from outside itself, in order. It returns none
+// for a container that is not running. It fails with cnm.Unsupported if the host cannot tell.
 func (h *Host) ListListeningPorts(ctx context.Context, container Details) ([]agent.Port, error) {
 	if container.State.Pid == 0 {
 		return nil, nil

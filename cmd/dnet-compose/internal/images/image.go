@@ -34,18 +34,18 @@ type Descriptor struct {
 	Size      int64  `json:"size"`
 }
 
-// kindImage is the kind of a manifest that is no attestation.
+// kindImage is the kind of a manifest that is not an attestation.
 const kindImage = "image"
 
 // Manifest is the part of an image for one platform, or an attestation.
 type Manifest struct {
 	ID, Kind string
-	// Available is true if the host has all of its blobs.
+	// Available is true if the host stores all of its blobs.
 	Available bool
 }
 
-// Config holds the settings that an image gives its containers. Its JSON omits empty values, as only some releases of
-// Docker list them. Stored fingerprints depend on that JSON, so it must not change.
+// Config holds the settings that an image gives its containers. Its JSON omits empty values, as only some versions of Docker list
+// them. Stored fingerprints depend on that JSON, so it must not change.
 type Config struct {
 	Env, Cmd, Entrypoint, Shell  []string `json:",omitempty"`
 	User, WorkingDir, StopSignal string
@@ -101,7 +101,7 @@ func (i *Image) HasID(id string) bool {
 	return i != nil && (i.ID == id || slices.ContainsFunc(i.Manifests, func(m Manifest) bool { return m.ID == id }))
 }
 
-// IsBuilt reports whether the host says that it has built the image, and that no registry has it.
+// IsBuilt reports whether the host says that it has built the image, and has neither pulled nor pushed it.
 func (i *Image) IsBuilt() bool {
 	return i != nil && len(i.Identity.Build) > 0 && len(i.Identity.Pull) == 0
 }
@@ -117,7 +117,7 @@ func (i *Image) MayBePulled() bool {
 	return i != nil && !i.IsBuilt() && (len(i.RepoDigests) > 0 || i.Descriptor != nil)
 }
 
-// isComplete reports whether the host has all of the image's layers. containerd's store accepts an image without them.
+// isComplete reports whether the host stores all of the image's layers. containerd's store accepts an image without them.
 func (i *Image) isComplete() bool {
 	if len(i.Manifests) == 0 { // as in Docker's classic store, whose images are always complete
 		return true

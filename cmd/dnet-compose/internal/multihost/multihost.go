@@ -1,6 +1,6 @@
-// Package multihost presents the Docker daemons of several hosts as one. It merges their lists and events, and sends a
-// request about a container to the host that has the container. Requests about images go to the local Docker. It
-// refuses everything else, so a client can neither undo the placement of a project nor delete its named volumes.
+// Package multihost presents the Docker daemons of several hosts as one. It merges their lists and events, and sends a request about a
+// container to that container's host. Requests about images go to the local Docker. It refuses everything else, so a client can
+// neither undo the placement of a project nor delete its named volumes.
 //
 // A host's answers are untrusted. No host gets the requests for another host's container by repeating its name or ID.
 package multihost
@@ -61,7 +61,7 @@ type Docker struct {
 	mu sync.Mutex
 	// failures holds the error of each host that has been left out of a merged answer.
 	failures map[*host]error
-	// index has all containers, as of the last call of refreshIndex. It is nil before the first.
+	// index lists all containers, as of the last call of refreshIndex. It is nil before the first.
 	index []container
 	// claims maps the ID of a container to all hosts that have ever listed it, and execs that of an exec to its host.
 	claims map[string][]*host
@@ -161,7 +161,7 @@ func (d *Docker) routeObjectRequest(r *http.Request, route string) (*http.Respon
 		"this socket shows all hosts, but %s %s concerns a single one; run docker on that host", r.Method, route)
 }
 
-// apiError is an error with the status that Docker's API has for it.
+// apiError is an error with the HTTP status that Docker's API uses for it.
 type apiError struct {
 	status  int
 	message string

@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// inspectNetwork returns a network as the first host that has it reports it. For an overlay it adds the subnets, which Docker
-// does not know. They are left out if dnet does not answer.
+// inspectNetwork returns a network's description from the first host on which it exists. For an overlay it adds the subnets, which
+// Docker does not know. They are left out if dnet does not answer.
 func (d *Docker) inspectNetwork(r *http.Request) (*http.Response, error) {
 	reply, err := d.askInTurn(r, d.responsiveHosts()) //nolint:bodyclose // decodeReply closes it
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// This file has the hosts keep what a rollback needs: a tag on each version's image, and a copy of its mounted files,
-// which is called a pin.
+// This file makes the hosts keep what a rollback needs: a tag on each version's image, and a copy of its mounted files, which is
+// called a pin.
 
 // keepRunningImages tags the images of the versions that run and work. The last command has done that too, but "docker
 // system prune --all" removes such a tag, and a killed command has set none.
@@ -66,10 +66,10 @@ func (r *Recorder) tagCurrentImages(ctx context.Context, h *fleet.Host, services
 	return added, nil
 }
 
-// keepOriginalFiles pins the files of the next versions on a host that deploys in place, before the user can edit them
-// again. It also keeps them for hosts that get a service later.
+// keepOriginalFiles pins the files of the next versions on a host that deploys in place, before the user can edit them again. It also
+// keeps them for hosts that get a service later.
 //
-// Another host still has the files of the running versions. It pins those that a killed command has left unpinned.
+// On any other host, the files of the running versions are still in place. That host pins those that a killed command has left unpinned.
 func (r *Recorder) keepOriginalFiles(ctx context.Context) error {
 	var next []versions.Mount
 	for _, version := range r.pending.Next {
@@ -91,8 +91,8 @@ func (r *Recorder) keepOriginalFiles(ctx context.Context) error {
 	})...)
 }
 
-// findReplacedMounts returns the mounts of the running versions that a remote host has unchanged, and that the command
-// is about to change.
+// findReplacedMounts returns the mounts of the running versions that are still unchanged on a remote host, and that the command is
+// about to change.
 func (r *Recorder) findReplacedMounts(h *fleet.Host) []versions.Mount {
 	if h.Files == nil {
 		return nil
@@ -112,8 +112,8 @@ func (r *Recorder) findReplacedMounts(h *fleet.Host) []versions.Mount {
 	return replaced
 }
 
-// keepVersions has each host keep the images and files of the versions that the command has brought it. If the command
-// has changed a service, the hosts also drop those of the versions that the record no longer has.
+// keepVersions makes each host keep the images and files of the versions that the command has deployed there. If the command has
+// changed a service, the hosts also drop those of the versions that are no longer in the record.
 func (r *Recorder) keepVersions(ctx context.Context, hasChanged bool) error {
 	services := lists.SortedKeys(r.pending.Next)
 
@@ -160,8 +160,8 @@ func (r *Recorder) findDeliveredMounts(h *fleet.Host, services []string) []versi
 	return mounts
 }
 
-// buildPinUpdate returns the request that has a host pin some mounts. The host removes its other pins, so the request
-// also lists the pins of all recorded versions, and the paths that the containers of some hosts still mount.
+// buildPinUpdate returns the request that makes a host pin some mounts. The host removes its other pins, so the request also lists the
+// pins of all recorded versions, and the paths that the containers of some hosts still mount.
 func (r *Recorder) buildPinUpdate(mounts []versions.Mount, hosts ...*fleet.Host) mounted.PinUpdate {
 	update := mounted.PinUpdate{PinSet: r.store.BuildPinSet(mounts)}
 

@@ -35,7 +35,7 @@ type Deployment struct {
 	Selection *versions.Selection
 	// ReadCommit returns the Git commit of the project's files, or "".
 	ReadCommit func(context.Context) string
-	// EnvReplaced lists the services whose env_file names the target's files in the place of the default .env.
+	// EnvReplaced lists the services whose env_file names the selected environment's files instead of the default .env.
 	EnvReplaced []string
 	IsDryRun    bool
 	// Restored maps each service to the version that it gets in a rollback.
@@ -49,13 +49,13 @@ type Recorder struct {
 	fleet  *fleet.Fleet
 	store  *record.Store
 	record *versions.Record
-	// pending lacks the next versions until begin, unless the command is a rollback.
+	// pending gets its next versions from Begin, or from New in a rollback.
 	pending versions.PendingDeployment
-	// tagged is the set of the kept tags that the command has set, for each host.
+	// tagged lists, by host, the tags that the command has set to keep images for a rollback.
 	tagged map[*fleet.Host][]string
 }
 
-// New returns the recorder of an approved deployment, or nil if the record cannot be stored, or the Compose files have
+// New returns the recorder of an approved deployment. It returns nil if the record cannot be stored, or if the Compose files define
 // only a part of the project.
 func New(hist *record.Store, f *fleet.Fleet, d Deployment) *Recorder {
 	if !hist.IsWritable() || d.Project.Partial {
@@ -88,11 +88,11 @@ func observe(earlier survey.Survey, f *fleet.Fleet, store *record.Store) survey.
 // IsPending reports whether the deployment has begun, and has not ended.
 func (r *Recorder) IsPending() bool { return r.record.Pending != nil }
 
-// HasNextVersion reports whether the deployment has set out to give a service a version.
+// HasNextVersion reports whether the deployment plans a new version of a service.
 func (r *Recorder) HasNextVersion(service string) bool { return r.pending.Next[service] != nil }
 
-// MayChangeRecord reports whether the command is an "up", or else brings other files or creates a container. A restart
-// or a run from cron then writes nothing, and cannot make the parts diverge while hosts are cut off from each other.
+// MayChangeRecord reports whether the command is an "up", changes mounted files, or creates a container. Any other command, such as a
+// restart or a run from cron, writes no record. It therefore cannot make the record's parts diverge during a network partition.
 func (r *Recorder) MayChangeRecord() bool {
 	if r.Request.Kind == plan.Deploy || plan.CreatesContainer(r.Plan.Actions) {
 		return true
@@ -139,8 +139,8 @@ func (r *Recorder) FindRollbackTarget(service string) *versions.Version {
 	return r.record.Of(service).Previous
 }
 
-// warnOfMissingTargets names the running services that a rollback could not bring back, and warns of each service that
-// asks for an automatic rollback which it cannot have.
+// warnOfMissingTargets names the running services that a rollback could not bring back. It also warns of each service that asks for an
+// automatic rollback if that is impossible.
 func (r *Recorder) warnOfMissingTargets() {
 	placed := r.Project
 
@@ -322,7 +322,7 @@ func (r *Recorder) fingerprintAnswering(ctx context.Context, hasSucceeded bool) 
 	return r.store.FingerprintHosts(fleet.SelectSucceeded(r.fleet.Hosts, errs))
 }
 
-// recordCheckout notes which variables and which commit the command's checkout has had. It follows Record.Settle.
+// recordCheckout records the variables and the commit that the command's checkout has deployed. Call it after Record.Settle.
 func (r *Recorder) recordCheckout(hasSucceeded bool) {
 	if !r.Request.Kind.ReplacesDefinitions() {
 		return
@@ -338,7 +338,7 @@ func (r *Recorder) recordCheckout(hasSucceeded bool) {
 	}
 
 	if hasSucceeded {
-		// Without a commit, the next stale checkout would get no question.
+		// Keep the last known commit, or a later deployment from a stale checkout would not ask for confirmation.
 		source.Commit = cmp.Or(source.Commit, r.record.Source.Commit)
 		r.record.Source = source
 	}

@@ -109,7 +109,7 @@ func NewExecutor(planned *plan.Plan, config Config) *Executor {
 	return e
 }
 
-// listSuccessors returns what is expected of the services whose new containers on a host follow earlier ones.
+// listSuccessors returns, by service, what is expected of the new containers that replace earlier ones on a host.
 func (e *Executor) listSuccessors(planned *plan.Plan, h *fleet.Host) map[string]survey.Expectation {
 	if planned.Readiness == nil { // the command starts no container
 		return nil
@@ -158,7 +158,7 @@ func (e *Executor) Execute(ctx context.Context, actions []plan.Action) error {
 		}
 	}
 
-	e.Fleet.EndHolds() // after a failure they stay, so that they cover the rollback
+	e.Fleet.EndHolds() // after a failure, connections stay held for the rollback
 
 	return context.Cause(ctx)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Most steps of a release change nothing, and only confirm that their containers are well. One after another, they would cost
+// Most steps of a deployment change nothing, and only confirm that their containers are healthy. One after another, they would cost
 // several round trips for each host, so consecutive ones are checked at once.
 
 // idleActions is a series of steps that need no run of Compose, with the actions between them.
@@ -26,8 +26,8 @@ type idleActions struct {
 	dependencies []plan.Dependency
 }
 
-// findIdle returns the first of the remaining actions that change nothing, by the containers as they were last read. They end with
-// a whole group of steps.
+// findIdle returns the leading remaining actions that change nothing, judged by the containers as they were last read. The result ends
+// with a whole group of steps.
 func (e *Executor) findIdle() (idle idleActions) {
 	// A container that is still starting can take long, and the hosts must be read again after that wait.
 	mayWait := !e.watcher.HasStarting()

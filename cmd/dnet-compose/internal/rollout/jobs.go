@@ -16,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 )
 
-// This file stops the old version of a service before a job that shares its data, and starts it again if the release fails.
+// This file stops the old version of a service before a job that shares its data, and starts it again if the deployment fails.
 
 // stoppedForJob is a container that was stopped before a job.
 type stoppedForJob struct {
@@ -26,8 +26,8 @@ type stoppedForJob struct {
 	until agent.JobGuard
 }
 
-// stopForJob stops those of an action's services that the command will replace, together with their sidecars. The plan could not
-// know that, if a build or a pull decides it.
+// stopForJob stops those of an action's services that the command will replace, together with their sidecars. It selects them only
+// now, because that may depend on the result of a build or a pull.
 func (e *Executor) stopForJob(ctx context.Context, h *fleet.Host, action plan.StopForJob) error {
 	step := plan.Start{Step: project.Step{Host: h.Name, Services: action.Services}, Verb: "up"}
 	if err := errors.Join(e.watcher.Recheck(ctx), e.readHosts(ctx, []plan.Start{step})); err != nil {
@@ -71,8 +71,8 @@ func (e *Executor) describeJobGuard(h *fleet.Host, services []string) agent.JobG
 	return until
 }
 
-// resumeAfterJob follows a failure. It starts the containers again that were stopped for a job and have no successor, by the same
-// rule as the hosts' guards. The result is text to add to the command's error.
+// resumeAfterJob runs after a failure. It starts the containers that were stopped for a job and have not been replaced. Like the
+// hosts' guards, it does so only if JobGuard.Check passes. The result is text to add to the command's error.
 func (e *Executor) resumeAfterJob(ctx context.Context) (outcome error) {
 	if ctx.Err() != nil {
 		return nil //nolint:nilerr // after an interruption, the guards take over
@@ -110,7 +110,7 @@ func (e *Executor) resumeAfterJob(ctx context.Context) (outcome error) {
 		return outcome
 	}
 
-	return errors.Join(outcome, e.watcher.AwaitServices(ctx, resumed)) // the hold ends with the command
+	return errors.Join(outcome, e.watcher.AwaitServices(ctx, resumed)) // the command must not end while connections are held
 }
 
 // formatResumeCommand returns the command that starts the old version of a service without running its jobs.

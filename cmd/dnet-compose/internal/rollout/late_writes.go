@@ -16,8 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// The plan judges a writable mount while its container runs, and many programs save their state when they stop. So the rollout looks
-// again after the stop, and starts the old container again if it has written something that the plan would lose.
+// The plan checks a writable mount for data while its container runs, but many programs save their state when they stop. So the
+// rollout checks again after the stop, and starts the old container again if it has written something that the plan would lose.
 
 // stopAndInstall stops the services of a step that must stop first, and then installs the step's files.
 func (e *Executor) stopAndInstall(ctx context.Context, run *stepRun) error {
@@ -74,7 +74,7 @@ func (e *Executor) noteInstalled(run *stepRun) {
 	e.gotFiles[run.host.ID] = append(e.gotFiles[run.host.ID], run.install.Services...)
 }
 
-// checkNothingSaved fails if one of some mounts, in which the survey has found no data, has some now.
+// checkNothingSaved fails if a container has written to one of some mounts in which the survey found no data.
 func (e *Executor) checkNothingSaved(ctx context.Context, h *fleet.Host, roots []string) error {
 	written, err := e.listWritten(ctx, h, roots)
 	if err != nil || len(written) == 0 {

@@ -51,8 +51,8 @@ func (e *Executor) endDeployment(hasSucceeded bool) {
 	e.recorder.End(e.Signals.Abort, outcome, e.Inputs.checkUnchanged() != nil)
 }
 
-// forgetVersions drops the services' versions from the record, and removes all image tags that the hosts keep for
-// rollbacks. The record keeps the outline and the places of the data, and the hosts their copies of mounted files.
+// forgetVersions drops the services' versions from the record, and removes all image tags that the hosts keep for rollbacks. The
+// record keeps the outline and the locations of the data. The hosts keep their copies of mounted files.
 func (e *Executor) forgetVersions(ctx context.Context, action plan.ForgetVersions) error {
 	errs := fleet.ForEachHost(e.Fleet.Hosts, func(_ int, h *fleet.Host) error {
 		repository := versions.KeptRepository(e.Project.Name)

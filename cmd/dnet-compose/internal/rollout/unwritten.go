@@ -47,8 +47,8 @@ func FindWrite(ctx context.Context, p *project.Project, h *fleet.Host, service s
 	}
 }
 
-// stopIfUnwritten stops the containers that some steps of a rollback may replace only on unchanged data, and then checks that
-// data. A database may write its new format only as it shuts down. If the check fails, the containers start again.
+// stopIfUnwritten stops the containers that a rollback may replace only if their data is unchanged, and then checks that data. It
+// stops them first because a database may write its new format only as it shuts down. If the check fails, the containers start again.
 func (e *Executor) stopIfUnwritten(ctx context.Context, actions []plan.Action) error {
 	for _, action := range actions {
 		step, _ := action.(plan.Start) // other actions have no services
@@ -81,15 +81,15 @@ func (e *Executor) stopAndCheck(ctx context.Context, h *fleet.Host, service stri
 
 	for _, id := range running {
 		if startErr := h.Do(ctx, http.MethodPost, fleet.ContainerPath(id)+"/start", nil); startErr != nil {
-			return fmt.Errorf("%v\n%s: start %s again: %w", err, h.Name, service, startErr) //nolint:errorlint // no caller may go on
+			return fmt.Errorf("%v\n%s: start %s again: %w", err, h.Name, service, startErr) //nolint:errorlint // not wrapped, so callers give up
 		}
 	}
 
 	return err
 }
 
-// listFirstStarts returns the value for versions.Outcome.FirstStarts. A service's time is the earliest at which the command has
-// started one of its containers, or another container on its data, such as a job that migrates it.
+// listFirstStarts returns the value for versions.Outcome.FirstStarts. A service's time is when the command first started one of its
+// containers, or another container that uses its data, such as a migration job.
 func (e *Executor) listFirstStarts() map[string]map[string]time.Time {
 	starts := map[string]map[string]time.Time{}
 

@@ -14,7 +14,7 @@ const maxMarks = 16
 
 // Source says where the last successful deployment has come from.
 type Source struct {
-	// Commit is empty if the checkout had none.
+	// Commit is empty if the checkout's commit was unknown.
 	Commit   string `json:"commit,omitempty"`
 	Checkout string `json:"checkout"`
 }
@@ -26,7 +26,7 @@ func (d Definition) environment() map[string]string {
 	return decodeKey[map[string]string](d, "environment")
 }
 
-// Environment returns the variables as the containers have them. A definition has each "$" doubled.
+// Environment returns the variables as the containers see them. In a definition, each "$" is doubled.
 func (d Definition) Environment() map[string]string {
 	variables := d.environment()
 	for name, value := range variables {
@@ -36,7 +36,7 @@ func (d Definition) Environment() map[string]string {
 	return variables
 }
 
-// ListChangedVariables returns the names of the variables that have another value in next, or that next lacks.
+// ListChangedVariables returns the names of the variables that next changes or removes.
 func (d Definition) ListChangedVariables(next Definition) []string {
 	changed := d.environment()
 	nextValues := next.environment()
@@ -64,8 +64,8 @@ func (r *Record) AddMark(service, checkout string, d Definition) {
 	recorded.Marks = append(others[max(0, len(others)+1-maxMarks):], added)
 }
 
-// FindUnseen returns the deployed definition of a service if a checkout has never had its variables. It returns nil if
-// the checkout has had them, or if no host that has answered stores them.
+// FindUnseen returns the deployed definition of a service if a checkout has never deployed these variables and this image. It returns
+// nil if the checkout has, or if no host that has answered stores the definition.
 func (r *Record) FindUnseen(service, checkout string) Definition {
 	recorded := r.Of(service)
 	if recorded.Current == nil || slices.Contains(recorded.Marks, r.mark(checkout, recorded.Current.Definition)) {

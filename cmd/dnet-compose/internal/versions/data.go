@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Location names some data in the same way on every host. It has either a path or a volume.
+// Location names some data in the same way on every host. Either Path or Volume is set.
 type Location struct {
 	Path   string `json:"path,omitempty"`
 	Volume string `json:"volume,omitempty"`
@@ -20,11 +20,11 @@ type State string
 const (
 	// Live is a copy that the service uses, or has used last.
 	Live State = "live"
-	// Superseded is a copy that the service has left behind, and has gone on without.
+	// Superseded is an outdated copy: the service has since run without it.
 	Superseded State = "superseded"
-	// Unfinished is the target of a move that has not been completed.
+	// Unfinished is the destination of a move that has not been completed.
 	Unfinished State = "unfinished"
-	// Unconfirmed is a copy that only a guess takes for the live one. No record has this state.
+	// Unconfirmed is a copy that is only guessed to be the live one. This state is never stored in a record.
 	Unconfirmed State = "unconfirmed"
 )
 
@@ -46,11 +46,11 @@ type Copy struct {
 	// Since is when the copy got its state. Seen is when a command last found a container that mounts it.
 	Since time.Time `json:"since"`
 	Seen  time.Time `json:"seen,omitzero"`
-	// Successor names the host on which the service has gone on, if the copy is superseded.
+	// Successor names the host to which the service has moved, if the copy is superseded.
 	Successor string `json:"successor,omitempty"`
 }
 
-// Copies says where a project's data is. It has one entry for each service, location and host.
+// Copies says where a project's data is. It contains one entry for each service, location and host.
 type Copies []Copy
 
 // Find returns the entry for a service's data on a host, or nil.
@@ -108,7 +108,7 @@ func (c *Copies) MakeLive(entry Copy) {
 	c.Set(entry)
 }
 
-// CompleteMove makes the target of a move the only live copy of its data.
+// CompleteMove makes the destination of a move the only live copy of its data.
 func (c *Copies) CompleteMove(source, target Copy) {
 	c.Supersede(source, target.Host)
 	for _, other := range slices.Clone(*c) {
@@ -127,13 +127,13 @@ type MountState string
 const (
 	// Copied is a mount that dnet keeps equal to the checkout's.
 	Copied MountState = "copied"
-	// Written is a mount that was Copied until a container wrote there. It is data for good.
+	// Written is a mount that was Copied until a container wrote there. It counts as data from then on.
 	Written MountState = "written"
 	// Uncopied is a mount that has started empty, or with the hosts' own files.
 	Uncopied MountState = "uncopied"
 )
 
-// SetMountState records the state of the mount with a source. The empty state forgets the mount. Nothing replaces Written.
+// SetMountState records the state of the mount with a source. An empty state deletes the entry. The state Written never changes.
 func (r *Record) SetMountState(source string, state MountState) {
 	if r.Mounts == nil {
 		r.Mounts = map[string]MountState{}

@@ -8,13 +8,13 @@ import (
 	"strings"
 )
 
-// This file converts the records that earlier releases have stored. The rest of the package knows one format.
+// This file converts the records that earlier versions of dnet have stored. The rest of the package knows one format.
 
-// firstFormat is that of release 0.8.0, which has kept the whole record on the deploying host.
+// firstFormat is that of dnet 0.8.0, which kept the whole record on the deploying host.
 const firstFormat = 1
 
-// FirstRecordBlob is the name of a record of the first format, and FirstDeployerBlob that of its ID on each host. Both are
-// deleted once the hosts have their parts.
+// FirstRecordBlob is the name of a record of the first format, and FirstDeployerBlob that of its ID on each host. Both are deleted
+// once the hosts store their parts.
 const (
 	FirstRecordBlob   = "versions"
 	FirstDeployerBlob = "deployer"
@@ -30,7 +30,7 @@ func migrate(storedFormat int, data []byte) (*Record, error) {
 		Record
 		Outline *struct {
 			Outline
-			// AddedLines has the options of compose.hosts that 0.10.0 has stored apart from the other lines.
+			// AddedLines holds the options of compose.hosts that 0.10.0 stored apart from the other lines.
 			AddedLines string `json:"added_lines"`
 		} `json:"outline"`
 	}
@@ -80,7 +80,7 @@ type firstRecord struct {
 }
 
 type firstVersions struct {
-	// Good has the last two versions that were found healthy, the older first.
+	// Good lists the last two versions that were found healthy, the older first.
 	Good []*Version
 	// Attempt is a version that some hosts may run in the place of the last good one, or nil.
 	Attempt    *Version
@@ -89,7 +89,7 @@ type firstVersions struct {
 	Deployment int
 }
 
-// parseFirstFormat converts a record of the first format. A rollback then has the same goal as it had before.
+// parseFirstFormat converts a record of the first format. A rollback returns to the same version as before the conversion.
 func parseFirstFormat(data []byte) (*Record, error) {
 	var first firstRecord
 	if err := json.Unmarshal(data, &first); err != nil {

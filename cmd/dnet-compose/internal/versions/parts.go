@@ -12,8 +12,8 @@ import (
 
 // Advance notes that some hosts are about to get their parts of the record.
 //
-// The entries are times instead of counts. So if a host misses this part, the parts that it gets later from a command
-// that cannot see this one still count as diverged, and not as older.
+// The clock's entries are times instead of counts. Suppose that a host misses this part, and later gets one from a command that cannot
+// see this one. With times, the later part counts as diverged, and not as older.
 func (r *Record) Advance(hostIDs []string) {
 	now := time.Now().UnixMilli()
 	for _, id := range hostIDs {
@@ -21,8 +21,8 @@ func (r *Record) Advance(hostIDs []string) {
 	}
 }
 
-// Part returns the stored form of the record for one host. All parts are alike, except that each has the definitions,
-// and so the secrets, only of the services that keeps selects.
+// Part returns the stored form of the record for one host. It includes the definitions, and so the secrets, only of the services that
+// keeps selects. In all else, the parts are equal.
 func (r *Record) Part(keeps func(service string) bool) ([]byte, error) {
 	part, err := Parse(encode(r)) // a deep copy
 	if err != nil {
@@ -48,8 +48,8 @@ func (r *Record) Part(keeps func(service string) bool) ([]byte, error) {
 
 // Merge returns the record that some parts make up, or a new record if there are none. It may change the parts.
 //
-// The newest part wins, and gets the definitions that it lacks from the others. If parts have diverged, the last change
-// is unknown, and the result has the data of all of them.
+// The newest part wins, and its missing definitions are filled in from the others. If parts have diverged, the last deployment is
+// unknown, and the result lists the data of all of them.
 func Merge(parts []*Record) *Record {
 	if len(parts) == 0 {
 		return NewRecord()
@@ -74,7 +74,7 @@ func Merge(parts []*Record) *Record {
 	return merged
 }
 
-// includes reports whether the record has all changes of another.
+// includes reports whether the record contains all changes of another.
 func (r *Record) includes(other *Record) bool {
 	for id, written := range other.Clock {
 		if r.Clock[id] < written {
@@ -111,7 +111,7 @@ func (r *Record) addDiverged(other *Record) {
 	}
 }
 
-// completeFrom copies the definitions that the record lacks from another.
+// completeFrom copies the record's missing definitions from another.
 func (r *Record) completeFrom(other *Record) {
 	for _, service := range r.ListServices() {
 		if _, has := r.Details[service]; !has {
@@ -124,8 +124,8 @@ func (r *Record) completeFrom(other *Record) {
 	}
 }
 
-// completeVersions copies the missing definitions of a service's versions from another record. Versions with one checksum
-// can differ in their scale, so each prefers the version that has the same role in the other record.
+// completeVersions copies the missing definitions of a service's versions from another record. Versions with the same checksum can
+// differ in their scale, so each prefers its counterpart (current, previous or next) in the other record.
 func (r *Record) completeVersions(service string, other *Record) {
 	own := r.Of(service)
 	known := other.Of(service)
@@ -134,15 +134,15 @@ func (r *Record) completeVersions(service string, other *Record) {
 	r.findNext(service).completeFrom(next, known.Current, known.Previous)
 	own.Previous.completeFrom(known.Previous, known.Current, next)
 
-	if r.Pending == nil { // the other record has a next version only if it has missed the end of a deployment
+	if r.Pending == nil { // other contains a next version only if it missed the end of a deployment
 		own.Current.completeFrom(next, known.Current, known.Previous)
 	} else {
 		own.Current.completeFrom(known.Current, next, known.Previous)
 	}
 }
 
-// completeFrom copies a missing definition from the first candidate that has it, and prefers a candidate with the same files.
-// The version and the candidates may be nil.
+// completeFrom copies a missing definition from the first candidate that contains it, and prefers a candidate with the same files. The
+// version and the candidates may be nil.
 func (v *Version) completeFrom(candidates ...*Version) {
 	if v == nil || v.IsComplete() {
 		return

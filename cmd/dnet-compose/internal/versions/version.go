@@ -22,7 +22,7 @@ type Version struct {
 	// scale and its files.
 	ID  string `json:"id"`
 	Sum string `json:"sum"`
-	// Deployed and Commit describe the change that has brought the version.
+	// Deployed and Commit describe the deployment that introduced the version.
 	Deployed time.Time `json:"deployed"`
 	Commit   string    `json:"commit,omitempty"`
 
@@ -55,8 +55,8 @@ type Traits struct {
 	IsJob bool `json:"is_job,omitempty"`
 	// IsBuilt is true if the project has built the image. It is false in the records of 0.11.0 and before.
 	IsBuilt bool `json:"is_built,omitempty"`
-	// HasData is true if the service has data that a version may convert. HasOnlyPlainData is true if it has data, all of which
-	// the user has declared as ordinary files.
+	// HasData is true if the service writes data that a version may convert. HasOnlyPlainData is true if it writes data, but the user
+	// has declared all of it as ordinary files.
 	HasData          bool `json:"has_data,omitempty"`
 	HasOnlyPlainData bool `json:"has_only_plain_data,omitempty"`
 	// Writable describes each mount to which the service can write.
@@ -115,13 +115,13 @@ func (v *Version) isRespellingOf(other *Version) bool {
 
 // sumDefinition returns the value for Version.Sum.
 func (r *Record) sumDefinition(v *Version) string {
-	configs := Definition{} // not nil, which a stored version without configs has
+	configs := Definition{} // not nil, to match a stored version without configs
 	maps.Copy(configs, v.Configs)
 
 	return r.sum(encode(v.Definition.withoutScale()), encode(configs), encode(v.Image))
 }
 
-// WithMounts returns a new version that is like another, but has other files, and no replicas yet.
+// WithMounts returns a copy of a version with other mounted files, and no replicas yet.
 func (r *Record) WithMounts(v *Version, mounts []Mount) *Version {
 	next := *v
 	next.ID = r.sum(encode(v.Sum), encode(mounts))
@@ -132,7 +132,7 @@ func (r *Record) WithMounts(v *Version, mounts []Mount) *Version {
 	return &next
 }
 
-// WithSumsOf returns the version's mounts, with the checksums that the same sources have in another list.
+// WithSumsOf returns the version's mounts, each with the checksum of the mount in others that uses the same source.
 func (v *Version) WithSumsOf(others []Mount) []Mount {
 	mounts := slices.Clone(v.Mounts)
 	for i, m := range mounts {
@@ -161,7 +161,7 @@ func (v *Version) Equal(other *Version) bool {
 // hasDefinitionOf reports whether two versions differ at most in their files and their scale. other may be nil.
 func (v *Version) hasDefinitionOf(other *Version) bool { return other != nil && v.Sum == other.Sum }
 
-// IsComplete reports whether the version has its definition, which only its own hosts store.
+// IsComplete reports whether the version includes its definition, which only its own hosts store.
 func (v *Version) IsComplete() bool { return len(v.Definition) > 0 }
 
 // RunsOn reports whether some containers on a host are among the version's replicas. The version may be nil.
@@ -169,7 +169,7 @@ func (v *Version) RunsOn(hostID string, fingerprints []string) bool {
 	return v != nil && len(fingerprints) > 0 && !hasOthers(fingerprints, v.Replicas[hostID])
 }
 
-// Origin describes the change that has brought the version.
+// Origin describes the deployment that introduced the version.
 func (v *Version) Origin() Deployment { return Deployment{Time: v.Deployed, Commit: v.Commit} }
 
 // PinName returns the name under which the hosts keep the files of a mount. Versions with the same files share it.
@@ -206,8 +206,8 @@ func (v *Version) RunsSameProgram(other *Version) bool {
 	return v.Image == other.Image && !slices.ContainsFunc([]string{"command", "entrypoint", "environment"}, differs)
 }
 
-// MayConvertDataOf reports whether a version with these traits may convert data that an older one needs. A declaration of
-// plain data also holds for the versions before it.
+// MayConvertDataOf reports whether a version with these traits may convert data that an older one needs. A declaration of plain data
+// also applies to earlier versions.
 func (t Traits) MayConvertDataOf(older Traits) bool {
 	return t.HasData || (older.HasData && !t.HasOnlyPlainData)
 }
