@@ -16,7 +16,9 @@ const (
 )
 
 // UpgradeAdvice says how to upgrade a host that is too old for this release.
-const UpgradeAdvice = "upgrade it to " + Previous + " first, or stop the daemons of all hosts and upgrade them together; see docs/operations/upgrade.md"
+const UpgradeAdvice = "upgrade it to " + Previous + " first, or upgrade all hosts together: " +
+	"back up the cluster, stop dnet.socket and dnet.service on all hosts, install the new version on all, " +
+	"and start both units again (after 0.5.0 or earlier, reboot instead)"
 
 var plainRelease = regexp.MustCompile(`^\d{1,4}\.\d{1,4}\.\d{1,4}$`)
 

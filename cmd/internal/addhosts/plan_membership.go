@@ -58,7 +58,8 @@ func (p *planner) explainOtherCluster(h *host) error {
 		return errors.New("it is in another cluster, and this host is in none; to add this host to that cluster, run there: " +
 			shellcmd.Line("dnet cluster add", p.local.name))
 	case listsLocalHost || h.ownEntry().Endpoints > 0:
-		return errors.New(`it is in another cluster, which is in use; to retire it from that, see docs/guides/hosts.md`)
+		return errors.New("it is in another cluster, which is in use; to retire it from that cluster, " +
+			"first move its services and their data to other hosts, and then run there: dnet cluster leave")
 	}
 	return errors.New("it is in another cluster; to take it out, run there: dnet cluster leave")
 }
@@ -78,7 +79,7 @@ func (p *planner) checkInviter() error {
 	if p.needsRecovery() {
 		if self.Worker || self.NAT {
 			return errors.New("its cluster has lost all etcd members, and a worker or a host behind NAT cannot recover it; " +
-				"use an administrator host, or see docs/operations/backup.md")
+				"use an administrator host; if none is left, restore a backup; see: dnet cluster restore --help")
 		}
 		return nil // the planned recovery restores quorum, with the inviter as the only etcd member
 	}

@@ -169,7 +169,8 @@ func (p *planner) planHostUpgrade(h *host) error {
 		order = release.Compare(releaseOf(f.version), releaseOf(p.version))
 	}
 	if order > 0 {
-		return fmt.Errorf("it has dnet %s, which is newer than the package; to roll back, see docs/operations/upgrade.md", f.version)
+		return fmt.Errorf("it has dnet %s, which is newer than the package; "+
+			`to roll back, check that "dnet doctor --rollback" passes there, and then install the older package there by hand`, f.version)
 	}
 
 	// All builds from a source archive have one version, so neither it nor the daemon's shows which build the host has.
@@ -206,7 +207,8 @@ func (p *planner) refuseSkippedRelease(hosts []*host) {
 	refuse := func(name, installed string) {
 		if release.IsKnownBefore(installed, dnetversion.Previous) {
 			p.refusals = append(p.refusals, fmt.Errorf("%s: it has dnet %s, which cannot share a cluster with %s; upgrade it to %s first, "+
-				"with that release's package, or upgrade all hosts together as docs/operations/upgrade.md describes",
+				"with that version's package, or upgrade all hosts together: back up the cluster, stop dnet.socket and dnet.service on all hosts, "+
+				"install the new version on all, and start both units again (after 0.5.0 or earlier, reboot instead)",
 				name, installed, release.Number(p.version), dnetversion.Previous))
 		}
 	}

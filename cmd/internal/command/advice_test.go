@@ -113,6 +113,7 @@ func (a advice) parse() error {
 	if !cmd.Runnable() || !cmd.HasParent() {
 		return invalid("command", strings.Join(a.words, " "), "is unknown")
 	}
+	cmd.InitDefaultHelpFlag() // cobra adds it only when it runs the command
 	if err := cmd.ParseFlags(rest); err != nil {
 		return err
 	}

@@ -25,7 +25,8 @@ const spareDir = "spare"
 const (
 	adviseRejoin = `Join again, which keeps the containers connected. On another etcd member, run:
   dnet cluster token
-Then run the printed join command on this host. If there is no other member, see docs/operations/backup.md.`
+Then run the printed join command on this host. If there is no other member, recover or restore the cluster. See:
+  dnet cluster restore --help`
 	adviseCopy    = "copy the file from another host of the cluster, where it is the same"
 	adviseFetch   = `an etcd member fetches it again from another member; if there is none, write the field "authority_key" of a backup to the file, decoded from base64`
 	adviseWriting = "the daemon repairs it within seconds, if the disk can be written"

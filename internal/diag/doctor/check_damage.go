@@ -80,7 +80,7 @@ func failingMember(h *membership.Health) complaint {
 			"Otherwise restore a backup on this host:", "  dnet cluster restore FILE")
 	default:
 		fix = shellcmd.Steps("Start the other etcd members, and check the path to them. This member gets their data once they have quorum.",
-			"If they are running but have no quorum, recover on a healthy member, or restore a backup: see docs/operations/backup.md.")
+			"If they are running but have no quorum, recover on a healthy member, or restore a backup. For both, see:", "  dnet cluster restore --help")
 	}
 	return say(fix, "this host's etcd member is not running: %s", diag.Plain(h.Failure.Err.Error()))
 }

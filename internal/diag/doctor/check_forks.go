@@ -68,7 +68,8 @@ func rivalMember(rival membership.Rival, forks membership.Forks, obeyed string) 
 
 	// Only the rival has quorum. If this host is a voting member with data, it can recover instead of joining the
 	// rival.
-	fix := shellcmd.Steps("Start the etcd members that have the newer data. Only if they are lost, see docs/operations/backup.md, or accept the older data:", joinOther)
+	fix := shellcmd.Steps("Start the etcd members that have the newer data.",
+		`Only if they are lost, restore a newer backup, as "dnet cluster restore --help" describes, or accept the older data:`, joinOther)
 	if forks.HasData {
 		fix = shellcmd.Steps("Start the etcd members that have the newer data. Only if they are lost, recover from this host's data. On this host, run:", "  dnet cluster recover")
 	}
@@ -133,7 +134,9 @@ func keptCopy(c membership.Copy) complaint {
 	discard := shellcmd.Steps("To discard the copy, run:", "  "+shellcmd.Line("rm -r", string(c.Path)))
 	switch {
 	case len(c.Lacking) > 0:
-		return warn(shellcmd.Steps("If you want these changes, repeat them, or restore the copy as in docs/operations/backup.md.", discard),
+		return warn(shellcmd.Steps("If you want these changes, repeat them, or restore the copy, which rolls back the changes that only the cluster has.",
+			"To restore it, stop the daemons of the other etcd members until this command has finished:",
+			"  "+shellcmd.Line("dnet cluster restore", string(c.Path)), discard),
 			"%s has changes that the cluster lacks: %s", copied, listChanges(c.Lacking))
 	case c.Foreign:
 		return inform(shellcmd.Steps(`"dnet cluster restore" takes the copy like a backup.`, discard), "%s is of a cluster that this host is not in", copied)

@@ -96,10 +96,19 @@ func (x *examination) checkManagers() []complaint {
 	}
 	var out []complaint
 	for _, program := range slices.Sorted(maps.Keys(links)) {
-		out = append(out, warn("install the configuration file that dnet ships for it (docs/reference/configuration.md), or mark these links as unmanaged",
+		out = append(out, warn(adviseUnmanaged(program),
 			"%s manages links that belong to networks, and may change them: %s", program, strings.Join(links[program], " ")))
 	}
 	return out
+}
+
+// adviseUnmanaged says how to keep a network manager away from some links.
+func adviseUnmanaged(program string) string {
+	setting := "a file /etc/systemd/network/10-unmanaged.network, with Name=LINK under [Match], and Unmanaged=yes under [Link]"
+	if program == "NetworkManager" {
+		setting = "a file /etc/NetworkManager/conf.d/10-unmanaged.conf, with match-device=interface-name:LINK and managed=0 under [device-unmanaged]"
+	}
+	return "mark these links as unmanaged: create " + setting + "; then reload " + program
 }
 
 // pools returns the subnets of each network.

@@ -123,7 +123,11 @@ func (x *examination) quorumAdvice(steps []string) string {
 	// A recovery needs this host's standby backup of the member's data. Written is zero until there is one.
 	canRecover := len(x.etcd.Members) == 1 && standby != nil && !standby.Written.IsZero()
 	if !canRecover {
-		return restart + "; only if the members are gone for good or were reinstalled, see docs/operations/backup.md"
+		return shellcmd.Steps(restart,
+			"If the members' hosts were reinstalled, name all of them in one command, on an administrator host:",
+			"  dnet cluster add HOST...",
+			"Only if they are gone for good, read how to rebuild the cluster:",
+			"  dnet cluster restore --help")
 	}
 
 	return shellcmd.Steps(restart,

@@ -50,7 +50,9 @@ func (m *Manager) mayRestore(ctx context.Context, host *membership.Host, backup 
 			"  dnet cluster rm OLD-ENTRY-OF-THIS-HOST",
 			"  dnet cluster token",
 			"Then run the printed join command on this host.",
-			"To go back to the backup on purpose, first stop the daemons of the other etcd members; see docs/operations/backup.md.")
+			"To go back to the backup on purpose, first stop the daemons of the other etcd members. On each, run:",
+			"  systemctl stop dnet.socket dnet.service",
+			"Then repeat the restore, and start both units again on those hosts.")
 	}
 	return backup.Succession(above), err
 }
