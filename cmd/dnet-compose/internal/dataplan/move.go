@@ -248,7 +248,8 @@ func (p *Planner) checkOtherUsers(move *plan.MoveData) {
 		for _, c := range from.Containers {
 			if isWritten && !p.project.HasService(c.Service(p.project.Name)) && mountsData(from, c, data) {
 				p.Refuse("%s: container %s also mounts %s, and would no longer see the writes of %s; remove it first: %s",
-					from.Name, c.Name(), data, lists.Join(move.Services), survey.CommandOn(from, lists.CommandLine("docker", "rm", "--force", c.Name())))
+					from.Name, c.Name(), plan.Merge(lists.Join, data.String()), lists.Join(move.Services),
+					survey.CommandOn(from, lists.CommandLine("docker", "rm", "--force", c.Name())))
 			}
 		}
 	}
@@ -268,7 +269,7 @@ func (p *Planner) checkOtherWriters(h *survey.Facts, move *plan.MoveData) {
 			if isWritten && slices.ContainsFunc(container.Mounts, func(m survey.Mount) bool { return canWrite(h, m, data) }) {
 				p.Refuse("%s: container %s can write to %s, so a copy might miss its writes; "+
 					"stop it first, or move its service too",
-					h.Name, container.Name(), data)
+					h.Name, container.Name(), plan.Merge(lists.Join, data.String()))
 			}
 		}
 	}

@@ -190,5 +190,6 @@ func (p *Planner) refuseTask(task string, h *survey.Facts, live versions.Copy) {
 		remedy = "to run it there, use --on " + owner.Name
 	}
 
-	p.Refuse("service %q would run on %s without the live copy of %s, which is on %s; %s", task, h.Name, describeCopy(live), where, remedy)
+	p.Refuse("service %q would run on %s without the live copy of %s, which is on %s; %s",
+		task, h.Name, plan.Merge(lists.Join, describeCopy(live)), where, remedy)
 }

@@ -33,9 +33,9 @@ func (p *Planner) CheckRunMounts(h *survey.Facts, service string) plan.Plan {
 		}
 
 		if problem != "" {
-			p.Refuse("service %q runs on %s, and %q of --volume %s; "+
+			p.Refuse("service %q runs on %s, and %s of --volume %s; "+
 				"use a pipe or cp, or add %s to mount that host's path",
-				service, h.Name, path, problem, lists.CommandLine("--on", h.Name))
+				service, h.Name, mergeQuoted(path), problem, lists.CommandLine("--on", h.Name))
 		}
 	}
 

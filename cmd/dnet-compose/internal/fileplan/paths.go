@@ -42,9 +42,9 @@ func (p *Planner) CheckPaths(h *survey.Facts, services, moving []string) plan.Pl
 			isMissingLocally := p.LocalPaths[path] == survey.Missing || !p.project.HasFiles()
 			belongsToSystem := project.IsSystemPath(path) && !mounted.Below(path, p.project.Directory())
 			if mark := p.LocalMarks[path]; mark != nil {
-				p.Refuse("%s lacks %q, which service %q mounts, and this machine has only a superseded copy: project %s has gone on "+
+				p.Refuse("%s lacks %s, which service %q mounts, and this machine has only a superseded copy: project %s has gone on "+
 					"with the copy on %s since %s; move that copy to this path, or to start empty, create the path there",
-					h.Name, path, name, mark.Project, mark.Successor, versions.FormatTime(mark.Time))
+					h.Name, mergeQuoted(path), name, mark.Project, mark.Successor, versions.FormatTime(mark.Time))
 			} else if slices.Contains(p.project.Checkout.PersonalPaths, path) {
 				p.Refuse("%s is missing on %s; this machine has expanded ~ or .. in the Compose file, and the result means nothing there: "+
 					"write the path that it has on the hosts, or move it into the project", mergeQuoted(path), plan.Merge(lists.Join, h.Name))
@@ -142,3 +142,15 @@ func mergePaths(paths []string) plan.Merged { return plan.Merge(summarizePaths, 
 
 // mergeQuoted is mergePaths for the source of a mount.
 func mergeQuoted(path string) plan.Merged { return plan.Merge(lists.Join, strconv.Quote(path)) }
+
+// mergeRemedy is an optional line of a refusal that other mounts may share. The line is advice, followed by what format makes of
+// the items of all those mounts. It is omitted if there are no items.
+func mergeRemedy(advice string, format func([]string) string, items []string) plan.Merged {
+	return plan.Merge(func(all []string) string {
+		if len(all) == 0 {
+			return ""
+		}
+
+		return "\n" + advice + format(all)
+	}, items...)
+}

@@ -57,6 +57,66 @@ func TestConflictOffersOnlyRemediesThatKeepTheHostsFile(t *testing.T) {
 	}
 }
 
+func TestConflictsInSeveralMountsGiveOneRefusal(t *testing.T) {
+	const themePath, pagesPath = "/srv/app/theme", "/srv/app/pages"
+
+	s := newFileSite(t, loadMounts(t, "./pages:/pages, ./site:/site, ./theme:/theme"), "a;b web")
+	for _, root := range []string{pagesPath, sitePath, themePath} {
+		s.setFiles(root, contents{"index": "2", "style": "1"}, contents{"index": "1", "style": "1"})
+		s.track(root)
+		s.Listings[root] = mounted.Listing{IsKnown: root != pagesPath}
+		s.B.Files.Trees[root].Entries["index"] = newFileEntry("saved")
+	}
+	delete(s.B.Files.Trees[themePath].Entries, "index")
+
+	_, planned := s.stageFiles()
+	checkRefusal(t, planned, "has changed too: /srv/app/pages/index /srv/app/site/index /srv/app/theme/index\n")
+
+	// Each remedy names only the files to which it applies.
+	checkRefusal(t, planned, "--cached -- site/index theme/index && ")
+	checkRefusal(t, planned, "-xpf - ./pages/index ./site/index\n")
+
+	if text := fmt.Sprint(planned.Err()); strings.Count(text, "--overwrite-files") != 1 {
+		t.Errorf("want one refusal, got: %s", text)
+	}
+}
+
+func TestOneCauseInSeveralMountsGivesOneRefusal(t *testing.T) {
+	roots := []string{confPath, sitePath}
+
+	for _, test := range []struct {
+		name    string
+		change  func(s *fileSite, root string)
+		refusal string
+	}{
+		{
+			name:    "missing in the checkout",
+			change:  func(s *fileSite, root string) { s.Files.Trees[root] = newTree(root, nil) },
+			refusal: "-xpf - ./conf ./site",
+		},
+		{
+			name:    "of another environment",
+			change:  func(s *fileSite, root string) { s.Configuration.Withheld = append(s.Configuration.Withheld, root) },
+			refusal: `"/srv/app/conf", "/srv/app/site"`,
+		},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			s := newFileSite(t, loadMounts(t, "./conf:/conf:ro, ./site:/site:ro"), "a web;b web")
+			for _, root := range roots {
+				s.setFiles(root, contents{"index": "1"}, contents{"index": "1"})
+				test.change(s, root)
+			}
+
+			_, planned := s.stageFiles()
+			checkRefusal(t, planned, test.refusal)
+
+			if text := fmt.Sprint(planned.Err()); strings.Contains(text, "\n") {
+				t.Errorf("want one refusal, got: %s", text)
+			}
+		})
+	}
+}
+
 func TestFilesThatOnlyGitCanJudge(t *testing.T) {
 	writable, readOnly, whole := loadMounts(t, "./site:/site"), loadMounts(t, "./site:/site:ro"), loadMounts(t, ".:/app:ro")
 	failed := mounted.Listing{Failure: errors.New("dubious ownership")}

@@ -2,11 +2,13 @@ package planner
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 )
@@ -24,8 +26,11 @@ func (p *planner) checkExternalVolumes(h *survey.Facts, s types.ServiceConfig) {
 	for _, mount := range s.Volumes {
 		volume := p.project.Model.Volumes[mount.Source]
 		if mount.Type == types.VolumeTypeVolume && bool(volume.External) && h.FindVolume(volume.Name) == nil {
-			p.Refuse("%s lacks the external volume %q of service %q; to create an empty one, run: %s",
-				h.Name, volume.Name, s.Name, survey.CommandOn(h, lists.CommandLine("docker", "volume", "create", volume.Name)))
+			createAll := func(commands []string) string { return survey.CommandOn(h, strings.Join(commands, " && ")) }
+
+			p.Refuse("%s lacks the external volume %s of service %q; to create an empty one, run: %s",
+				h.Name, plan.Merge(lists.Join, strconv.Quote(volume.Name)), s.Name,
+				plan.Merge(createAll, lists.CommandLine("docker", "volume", "create", volume.Name)))
 		}
 	}
 }
