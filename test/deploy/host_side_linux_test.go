@@ -95,7 +95,7 @@ func TestNetworkOfPreviousReleaseStays(t *testing.T) {
 	wantDatabase("after the upgrade", "closed")
 	p.run("dnet doctor || true", `Docker's network "reach_default"`)
 	p.run("dnet why 10.200.1.2 reach-db-1:80 || true", `trusted_host_interfaces to "wg0"`)
-	p.fails("BINDING=127.0.0.1 dnet compose up", "host2 runs an earlier release")
+	p.fails("BINDING=127.0.0.1 dnet compose up", "host2 runs an earlier version")
 
 	p.run("TRUSTED=wg0 dnet compose up; docker compose up -d", `set the trusted interfaces of network reach_default to "wg0"`)
 	wantDatabase("with a trusted interface", "open")

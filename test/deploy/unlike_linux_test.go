@@ -71,12 +71,12 @@ func TestUnlikeMachines(t *testing.T) {
 	runner.run(onRunner + "echo second >app/code; " + commit + "; dnet compose up --build")
 	expect("the runner's release", "second")
 
-	laptop.fails(onLaptop+"dnet compose up --build", "lacks the deployed commit")
+	laptop.fails(onLaptop+"dnet compose up --build", "does not contain the deployed commit")
 	laptop.run(onLaptop + "dnet compose rollback")
 	expect("the laptop's rollback", "first")
 
 	laptop.run(onLaptop + "echo third >app/code; " + commit + "; dnet compose up --build")
-	runner.fails(onRunner+"dnet compose up --build", "lacks the deployed commit")
+	runner.fails(onRunner+"dnet compose up --build", "does not contain the deployed commit")
 	expect("the laptop's release", "third")
 
 	runner.run(onRunner + "dnet compose rollback")

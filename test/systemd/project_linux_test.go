@@ -116,7 +116,7 @@ func TestProjectWithoutRegistry(t *testing.T) {
 		third.powerOn(t)
 		await(t, "the site without the old version", func() error { return blogServes(t, d.hosts, up) })
 		third.Await(t, `test "$(docker inspect --format '{{.State.Running}}' blog-web-1)" = false`)
-		d.run(t, "dnet compose ps", `container "blog-web-1" on host3 may not serve`)
+		d.run(t, "dnet compose ps", `container "blog-web-1" on host3 is not allowed to serve`)
 		d.run(t, "dnet compose up", "changed: host3;")
 		wantVersion(t, 3, d.hosts...)
 		check(t, blogServes(t, d.hosts, d.hosts))

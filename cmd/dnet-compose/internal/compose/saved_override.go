@@ -56,8 +56,8 @@ func (o savedOverride) Write(hostName string, selectors []string) {
 
 	// PlainName is the project that a plain "docker compose" selects here. It must not load another project's override.
 	if o.project.Name != o.written.PlainName {
-		o.adviseSetup(fmt.Sprintf("note: project %s is not the default of its directory, "+
-			"so nothing keeps a plain docker compose from starting a second copy of it", o.project.Name), "")
+		o.adviseSetup(fmt.Sprintf("note: project %s is not the default project of its directory, "+
+			"so a plain docker compose could start a second copy of it", o.project.Name), "")
 		if err := o.Remove(); err != nil {
 			o.Notef("warning: %v\n", err)
 		}

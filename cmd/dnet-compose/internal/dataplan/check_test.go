@@ -278,7 +278,7 @@ func TestCopyOfTheSameName(t *testing.T) {
 		{"nor for start", scene{"", "a;b db", "d live db data; b runs db data"}, "start", "refused:...on d"},
 		{"nor for a rollback", scene{"", "a;b db", "d live db data; b runs db data"}, "rollback", "refused:...on d"},
 		{"an older copy is named", scene{"", "a;b db", "d live db data; a superseded db data; a has data"}, "", "refused:...a still has the copy"},
-		{"plain Compose's empty copy", scene{"", "a db;b", "b live db data; b has data; a runs db data"}, "", "refused:...the copy on b...has used it...the copy on a"},
+		{"plain Compose's empty copy", scene{"", "a db;b", "b live db data; b has data; a runs db data"}, "", "refused:...the copy on b...there used it...the copy on a"},
 		{"down has recorded it", scene{"", "a db;b", "b live db data; b has data; a live db data; a runs db data"}, "", "refused:...cannot tell"},
 		{"and the other is deleted", scene{"", "a db;b", "b live db data; a live db data; a runs db data"}, "", ""},
 		{"two live copies", scene{"", "a db;b", "b live db data; b has data; a live db data; a has data"}, "", "refused:...cannot tell"},

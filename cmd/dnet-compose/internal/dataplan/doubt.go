@@ -117,7 +117,7 @@ func DescribeCandidates(candidates []Candidate) string {
 			line += ", and was last changed at " + versions.FormatTime(modified)
 		}
 		if c.IsRecorded {
-			line += "; the last deployment there has used it"
+			line += "; the last deployment there used it"
 		}
 		if c.Command != "" {
 			line += "; to go on with it, run: " + c.Command

@@ -56,7 +56,7 @@ func TestDataIsLostOnlyWithoutAnyCopyAtHand(t *testing.T) {
 func TestOtherDataExcusesNoSeparateCopy(t *testing.T) {
 	const (
 		both, onA  = "a db;b db", "a live db data; a runs db data"
-		replicas   = "refused:...of which each of a, b would have a separate copy"
+		replicas   = "refused:...and each of a, b would have a separate copy"
 		pathReader = `{db: {image: x, volumes: ["./data:/data"]}, view: {image: x, volumes: ["./data:/data:ro"]}}`
 	)
 

@@ -151,7 +151,7 @@ func (p *Planner) hasOtherReplica(entry versions.Copy) bool {
 func (p *Planner) describeFate(entry versions.Copy) string {
 	switch {
 	case entry.IsReverted():
-		return "has returned to a snapshot"
+		return "was restored from a snapshot"
 	case p.FindHost(entry.Host) != nil: // another installation answers under its name
 		return "has been reinstalled"
 	case isMember(p.Cluster.Hosts, entry.HostID):

@@ -23,7 +23,7 @@ func (p *Planner) checkMoveDataFlags() {
 		case slices.Contains(p.LeaveData, name):
 			p.RefuseAs(cnm.Invalid, "--move-data and --leave-data both name service %q; choose one", name)
 		case !slices.Contains(p.Services, name):
-			p.RefuseAs(cnm.Invalid, "--move-data %s: the command does not start that service; name it, or its profile",
+			p.RefuseAs(cnm.Invalid, "--move-data %s: the command does not start that service; name it on the command line, or enable its profile",
 				name)
 		case p.project.Replicated(name):
 			p.RefuseAs(cnm.Invalid, "--move-data %s: %s gives that service several hosts; give it one", name, p.project.FileName())
@@ -55,7 +55,7 @@ func (p *Planner) FindDataMove(service string) *plan.MoveData {
 // findMoveObstacle returns why --move-data cannot take a service's data from a host, or "".
 func (p *Planner) findMoveObstacle(from *survey.Facts, s types.ServiceConfig, leftData []project.DataLocation) string {
 	if p.project.Replicated(s.Name) {
-		return "it is to run on several hosts"
+		return "it would run on several hosts"
 	}
 	if from.Unlisted {
 		return fmt.Sprintf("%s has no line for %s, not even one without services", p.project.FileName(), from.Name)

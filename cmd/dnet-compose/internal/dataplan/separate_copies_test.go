@@ -4,7 +4,7 @@ import "testing"
 
 func TestNewSeparateCopyIsRefused(t *testing.T) {
 	const (
-		replicas = "refused:...of which each of a, b would have a separate copy...service db: own-data=/data"
+		replicas = "refused:...and each of a, b would have a separate copy...service db: own-data=/data"
 		reader   = `refused: service "db" writes to volume data on b, so the containers of view on a do not see its files`
 		task     = "refused:...the containers of backup on a do not see"
 

@@ -74,14 +74,14 @@ func TestStaleCommit(t *testing.T) {
 
 		s.commit = "first"
 		s.fails("up")
-		s.succeeds("up --dry-run", "lacks the deployed commit second")
+		s.succeeds("up --dry-run", "does not contain the deployed commit second")
 		s.succeeds("rollback db")
 		s.succeeds("up") // the first commit runs again
 
 		s.ancestry["first"] = mounted.CommitBeyondHistory
 		s.succeeds("up") // a CI job has deployed that commit itself
 		s.cloneShop("bob", "first token")
-		s.succeeds("up --dry-run", "shallow clone may lack the deployed commit first")
+		s.succeeds("up --dry-run", "shallow clone may not contain the deployed commit first")
 	})
 }
 

@@ -22,12 +22,12 @@ func TestEveryVerbRefusesAfterAReturnToASnapshot(t *testing.T) {
 		revert()
 
 		for _, line := range []string{"up", "create", "scale db=1", "start", "restart", "run db"} {
-			s.fails(line, "its data on host2, which has returned to a snapshot", "up --leave-data db")
+			s.fails(line, "its data on host2, which was restored from a snapshot", "up --leave-data db")
 			s.did("")
 		}
 
 		s.succeeds("down") // it stores the record on the host, and must not vouch for the old container
-		s.fails("up", "has returned to a snapshot")
+		s.fails("up", "was restored from a snapshot")
 
 		s.succeeds("up --leave-data db")
 		s.succeeds("down")
@@ -43,7 +43,7 @@ func TestWorkerReturnsToASnapshot(t *testing.T) {
 		s.moveDatabase()
 		revert()
 
-		s.fails("up", "its data on host3, which has returned to a snapshot", "host2 still has the copy that was superseded")
+		s.fails("up", "its data on host3, which was restored from a snapshot", "host2 still has the copy that was superseded")
 	})
 }
 

@@ -78,8 +78,8 @@ func (j *job) checkEnvFiles(found survey.Survey, request plan.Request) (checked 
 
 		for _, file := range files {
 			if owner := j.source.selection.FindEnvOwner(written, file.Path); owner != "" && (!keepsDotenv || !isDotenv(file)) {
-				checked.Refuse("service %q has the env_file %s, which %s names for another deployment; "+
-					"write env_file: .env, for which each target's own env file is used", service, filepath.Base(file.Path), owner)
+				checked.Refuse("service %q has the env_file %s, which %s names for another environment; "+
+					"write env_file: .env, which dnet replaces with each environment's own env file", service, filepath.Base(file.Path), owner)
 			}
 		}
 	}
@@ -102,7 +102,7 @@ func (j *job) checkEnvReplacement(found survey.Survey, request plan.Request) (ch
 		if names := j.listReplacedVariables(found, service); len(names) > 0 {
 			advised := request
 			advised.Named = []string{service}
-			checked.Refuse("service %q runs with the variables of .env, and would get those of this target's env file, which changes: %s\n"+
+			checked.Refuse("service %q runs with the variables of .env, but would now get those of this environment's env file, which changes: %s\n"+
 				"to recreate it with those, run: %s\nto keep .env, add to %s: service %[1]s: %[5]s",
 				service, lists.Join(names), advised.UpCommandWith("--force-recreate"), j.project.FileName(), project.OptKeepDotenv)
 		}

@@ -18,7 +18,7 @@ func TestDryRunNamesEachChange(t *testing.T) {
 		want   string
 	}{
 		{want: "would keep web"},
-		{flags: "--force-recreate", want: "would recreate web: a flag asks for that"},
+		{flags: "--force-recreate", want: "would recreate web: a flag of this command asks for it"},
 		{flags: "--pull=always", want: "may recreate web: the build or pull may change its image"},
 		{flags: "--scale=web=2", want: "would create web: its scale goes from 1 to 2"},
 		{flags: "--scale=web=0", want: "would remove web: its scale goes from 1 to 0"},

@@ -58,7 +58,7 @@ func TestStaleCheckoutOnAnotherHost(t *testing.T) {
 		s.usePassword("stale")
 
 		s.keepsContainers("a stale checkout", func() { s.fails("up", "add --yes") })
-		s.succeeds("up --dry-run", "lacks the deployed commit second", "values of PASSWORD", "had --file compose.yaml --file compose.override.yaml")
+		s.succeeds("up --dry-run", "does not contain the deployed commit second", "values of PASSWORD", "had --file compose.yaml --file compose.override.yaml")
 	})
 }
 
@@ -97,7 +97,7 @@ func TestNamesShareADirectoryButNotItsData(t *testing.T) {
 		s.succeeds("up")
 
 		s.rename("second")
-		s.fails("up --yes", `on host3, service "db" would write to "/srv/app/data", which service "db" of project app has`)
+		s.fails("up --yes", `on host3, service "db" would write to "/srv/app/data", which service "db" of project app uses`)
 		s.fails("run db", "would write to")
 
 		s.place(lonely, s.lines)

@@ -155,8 +155,8 @@ func TestDatabaseHasLostItsImage(t *testing.T) {
 
 		downAndPrune()
 		clear(s.registry)
-		s.fails("up", "no host has any more", "up --local-images db")
-		s.fails("up --pull=never", "no host has any more")
+		s.fails("up", "no host has that image any more", "up --local-images db")
+		s.fails("up --pull=never", "no host has that image any more")
 
 		clear(s.host("host2").volumes)
 		s.succeeds("up")
@@ -187,7 +187,7 @@ func TestDatabaseLeavesAWorker(t *testing.T) {
 		s.startDatabase()
 
 		s.place(databaseOfApp, "host2;host3 db")
-		s.fails("up --leave-data db", "a worker, which may not pass it on")
+		s.fails("up --leave-data db", "workers may not send images")
 
 		s.Pull("host1", "app", "v16")
 		s.succeeds("up --leave-data db")

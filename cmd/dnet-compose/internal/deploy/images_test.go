@@ -176,7 +176,7 @@ func TestChoiceOfImages(t *testing.T) {
 func TestImageThatNoHostMayGet(t *testing.T) {
 	withSite(t, func(s *fakeSite) {
 		s.place("services: {web: {build: .}}", replicas)
-		s.fails("up --no-build", "may be neither pulled nor built")
+		s.fails("up --no-build", "may neither pull nor build it")
 		s.succeeds("build")
 		s.didWithImages("host1 builds app-web; host1 saves app-web; host2 loads app-web")
 
@@ -445,7 +445,7 @@ func TestUnreadableRecordOfImages(t *testing.T) {
 		s.succeeds("up", "host2: ignoring a damaged record of images", "changed: none")
 
 		s.must(store.WriteBlob(story.Name, record.RecordBlob, []byte(`{"Format": 2, "Data": []}`)))
-		s.fails("up", "a later release of dnet has written it")
+		s.fails("up", "a later version of dnet has written it")
 	})
 }
 

@@ -61,7 +61,7 @@ func TestLeftOutHostRunsOnlyWhatIsCurrent(t *testing.T) {
 
 			s.Power("host3", true)
 			s.wantRunning("host3", "cache etcd solo")
-			s.succeeds("ps", `container "app-web-1" on host3 may not serve`)
+			s.succeeds("ps", `container "app-web-1" on host3 is not allowed to serve`)
 
 			s.succeeds("up cache")
 			s.wantSuperseded("cron@host3 web@host3")

@@ -158,7 +158,7 @@ func TestLostHostReturnsWithItsDatabase(t *testing.T) {
 		s.didInOrder("superseded: [db@host2]", "host3 starts db")
 
 		s.Power("host2", true)
-		s.succeeds("ps", `container "app-db-1" on host2 may not serve, because a deployment has left it behind; to remove it`)
+		s.succeeds("ps", `container "app-db-1" on host2 is not allowed to serve, because a deployment has left it behind; to remove it`)
 		s.succeeds("up")
 		s.wantSuperseded("db@host2")
 

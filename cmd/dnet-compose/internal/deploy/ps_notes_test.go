@@ -54,7 +54,7 @@ func TestPsNotesSeparateCopiesAndOrphans(t *testing.T) {
 	const (
 		web      = "web: {image: app, volumes: ['uploads:/uploads']}"
 		volumes  = "\nvolumes: {uploads: {}}"
-		separate = `service "web" writes to volume app_uploads, of which each of host1, host2 has a separate copy; ` +
+		separate = `service "web" writes to volume app_uploads, and each of host1, host2 has a separate copy; ` +
 			"if that is intended, add to compose.hosts: service web: own-data=/uploads"
 		orphan = `host2 still runs service "cron", which the Compose files no longer have; to remove it, run: dnet compose up --remove-orphans`
 	)

@@ -101,7 +101,7 @@ func TestCommandsWithoutFilesUseTheLatestOutline(t *testing.T) {
 		s.via("host2", func() {
 			s.succeeds("stop")
 			s.runsVersions("")
-			s.succeeds("start", `container "app-web-1" on host2 may not serve`)
+			s.succeeds("start", `container "app-web-1" on host2 is not allowed to serve`)
 			s.succeeds("down")
 			s.succeeds("down") // the outline outlasts it
 		})
@@ -176,7 +176,7 @@ func TestRollbackRefusesDivergedParts(t *testing.T) {
 		release("1", "")
 		release("2", "--without host2")
 		release("3", "--without host3")
-		s.fails("rollback", "its last change is unknown")
+		s.fails("rollback", "its last deployment is unknown")
 
 		release("4", "")
 		release("5", "")
@@ -207,7 +207,7 @@ secrets: {key: {file: ./key}}`
 				s.Write("host1", "key", story.Bad)
 				s.fails(verb)
 
-				s.fails("rollback", "mail stays as it is", "nothing that can go back")
+				s.fails("rollback", "mail stays as it is", "nothing that can be rolled back")
 				s.did("")
 				s.succeeds("rollback web")
 			})

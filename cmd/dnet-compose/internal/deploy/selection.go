@@ -92,7 +92,7 @@ func (j *job) explainOtherSelection(record *versions.Record) string {
 		return text
 	}
 
-	return fmt.Sprintf("%s; to give every command the deployed files, add to %s:\n%s", text, j.project.FileName(), strings.Join(lines, "\n"))
+	return fmt.Sprintf("%s; to make every command use the deployed files, add to %s:\n%s", text, j.project.FileName(), strings.Join(lines, "\n"))
 }
 
 // describeFlags returns a flag with each of its values, or says that it is missing.

@@ -9,7 +9,7 @@ import (
 )
 
 const forgottenFlags = "the last deployment had --file prod.yaml and --env-file prod.env, but this command has --file compose.yaml and no --env-file; " +
-	"to give every command the deployed files, add to compose.hosts:\n  project: file prod.yaml\n  project: env-file prod.env"
+	"to make every command use the deployed files, add to compose.hosts:\n  project: file prod.yaml\n  project: env-file prod.env"
 
 // withFlags runs a test on a shop that was deployed with flags, which the following commands lack. They have another password.
 func withFlags(t *testing.T, test func(*fakeSite)) {
@@ -118,6 +118,6 @@ func TestGitFailureAsksAndKeepsTheCommit(t *testing.T) {
 
 		s.gitError = nil
 		s.ancestry = map[string]mounted.Ancestry{"first": mounted.CommitMissing}
-		s.succeeds("up --dry-run", "lacks the deployed commit first")
+		s.succeeds("up --dry-run", "does not contain the deployed commit first")
 	})
 }

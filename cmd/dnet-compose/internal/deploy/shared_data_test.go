@@ -26,7 +26,7 @@ func (s *fakeSite) wantVolume(exists bool) {
 }
 
 func TestTargetIsRefusedAnothersVolume(t *testing.T) {
-	const refusal = `on host3, service "db" would write to volume pgdata, which service "db" of project app has`
+	const refusal = `on host3, service "db" would write to volume pgdata, which service "db" of project app uses`
 
 	withShop(t, func(s *fakeSite) {
 		s.useTarget("app", namedVolume)
@@ -43,7 +43,7 @@ func TestTargetIsRefusedAnothersVolume(t *testing.T) {
 		s.useTarget("staging", namedVolume)
 		s.fails("up --yes --leave-data db", refusal, "--take-over app")
 		s.fails("run db", refusal)
-		s.succeeds("down --volumes", "host3 keeps volume pgdata, because project app has it")
+		s.succeeds("down --volumes", "host3 keeps volume pgdata, because project app uses it")
 		s.wantVolume(true)
 
 		s.useTarget("app", namedVolume)
@@ -70,7 +70,7 @@ func TestExternalVolumeIsShared(t *testing.T) {
 		if output += s.succeeds("up"); strings.Contains(output, "warning") {
 			s.t.Errorf("sharing on purpose gets a warning:\n%s", output)
 		}
-		s.succeeds("down --volumes", "because project staging has it")
+		s.succeeds("down --volumes", "because project staging uses it")
 		s.wantVolume(true)
 	})
 }
@@ -123,7 +123,7 @@ func TestTargetIsRefusedAnothersPath(t *testing.T) {
 
 				s.useTarget("staging", withMount(c.service, c.mount), c.line)
 				if c.isRefused {
-					s.fails("up --yes", "of project app has", "service files: shared-data=/files")
+					s.fails("up --yes", "of project app uses", "service files: shared-data=/files")
 				} else {
 					s.succeeds("up")
 				}
@@ -148,7 +148,7 @@ func TestRenamedProjectGetsTheData(t *testing.T) {
 					s.succeeds("down")
 
 					s.useTarget("app", file)
-					s.fails("up --yes", "of project store has")
+					s.fails("up --yes", "of project store uses")
 					s.useTarget("store", file)
 				} else {
 					s.must(os.WriteFile(s.ownersFile(), []byte("store\n"), 0o644))

@@ -238,14 +238,14 @@ func TestFilesOfAnotherTargetAreNeverCopied(t *testing.T) {
 		s.succeeds("up")
 
 		s.othersFiles = []string{"/home/alice/app/conf/production.env"}
-		s.fails("up --yes", "belong to another target: conf/production.env")
+		s.fails("up --yes", "belong to another environment: conf/production.env")
 		s.succeeds("up --overwrite-files")
 		if paths := s.findOnHost(s.host("host1"), "live key"); len(paths) > 0 {
 			s.t.Errorf("the key is still in %v", paths)
 		}
 
 		s.edit("./conf:", "./conf/production.env:")
-		s.fails("up --overwrite-files", "belongs to another target")
+		s.fails("up --overwrite-files", "belongs to another environment")
 	})
 }
 

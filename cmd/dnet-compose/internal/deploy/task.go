@@ -16,7 +16,7 @@ import (
 func (j *job) placeTask(ctx context.Context, task string, services []string) error {
 	placed := j.project
 	if placed.Partial && j.options.RemoveOrphans {
-		return project.Invalidf("--remove-orphans would remove the services of %s that these files lack", placed.FileName())
+		return project.Invalidf("--remove-orphans would remove the services of %s that these Compose files do not define", placed.FileName())
 	}
 
 	// In files with a part of the project, the task's unnamed dependencies go along. Otherwise they have a host already.

@@ -33,7 +33,7 @@ func TestRecordedNameLeadsToAnotherHost(t *testing.T) {
 		s.succeeds("up")
 
 		s.aliases["host3"] = "host2"
-		s.via("host1", func() { s.fails("exec db true", "host3", "leads to another machine") })
+		s.via("host1", func() { s.fails("exec db true", "host3", "but to another machine") })
 	})
 }
 

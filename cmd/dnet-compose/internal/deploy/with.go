@@ -20,7 +20,7 @@ import (
 // one Docker, and with "docker compose" going to dnet compose.
 func (j *job) with(ctx context.Context) error {
 	if j.options.DryRun {
-		return project.Invalidf("with has no dry run, because it cannot tell what the command would do")
+		return project.Invalidf("dnet compose with does not support --dry-run, because it cannot tell what your command would do")
 	}
 
 	return j.runWithMergedHost(ctx, surveyor.Scope{}, fleet.ForDockerClient, func(merged *fleet.Host) error {

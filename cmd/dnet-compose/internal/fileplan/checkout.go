@@ -49,7 +49,7 @@ func (p *Planner) allowReadCommand(h *survey.Facts, path string) string {
 // refuseUncopiedData refuses the command because some of the checkout's paths are missing on a host, and dnet never copies them.
 func (p *Planner) refuseUncopiedData(h *survey.Facts, paths []string) {
 	text := fmt.Sprintf("%s lacks %s; dnet copies no path outside the project's directory or inside a service's data, "+
-		"and a writable mount of the whole project only with Git", h.Name, summarizePaths(paths))
+		"and needs Git to copy a writable mount of the whole project", h.Name, summarizePaths(paths))
 
 	// A program that expects a file cannot start with a directory in its place.
 	if directories := lists.Filter(paths, func(path string) bool { return p.LocalPaths[path] != survey.File }); len(directories) > 0 {

@@ -27,7 +27,7 @@ func (p *Planner) CheckRunMounts(h *survey.Facts, service string) plan.Plan {
 		case !mount.ReadOnly:
 			problem = "is not copied there or back, because the mount is writable"
 		case !p.copiesPath(h, path):
-			problem = "is not copied there, as only the project's own read-only files are"
+			problem = "is not copied there, because dnet copies only the project's own read-only files"
 		case !p.willEqual(h, path):
 			problem = "may have other contents there"
 		}

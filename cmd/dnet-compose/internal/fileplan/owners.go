@@ -104,8 +104,8 @@ func (p *Planner) refuseDirectory(other rival, hosts []*survey.Facts) {
 		lists.Join(lists.Map(hosts, func(h *survey.Facts) string { return h.Name })), other.directory, other.project, name, ownDirectory)
 
 	if other.directory == p.project.Directory() {
-		text += fmt.Sprintf("\nif you mean project %s, leave out --project-name, and have this line in %s:\nproject: name %[1]s\n"+
-			"if you have renamed the project, hand its directory and data over; first give each volume its present name with the key name:\n%[3]s",
+		text += fmt.Sprintf("\nif you mean project %s, leave out --project-name, and put this line in %s:\nproject: name %[1]s\n"+
+			"if you have renamed the project, hand its directory and data over; first set each volume's \"name:\" to its present name, and then run:\n%[3]s",
 			other.project, p.project.FileName(), plan.Numbered(p.listHandOverCommands(other, hosts)))
 	}
 

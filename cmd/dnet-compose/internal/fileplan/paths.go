@@ -42,8 +42,8 @@ func (p *Planner) CheckPaths(h *survey.Facts, services, moving []string) plan.Pl
 			isMissingLocally := p.LocalPaths[path] == survey.Missing || !p.project.HasFiles()
 			belongsToSystem := project.IsSystemPath(path) && !mounted.Below(path, p.project.Directory())
 			if mark := p.LocalMarks[path]; mark != nil {
-				p.Refuse("%s lacks %s, which service %q mounts, and this machine has only a superseded copy: project %s has gone on "+
-					"with the copy on %s since %s; move that copy to this path, or to start empty, create the path there",
+				p.Refuse("%s lacks %s, which service %q mounts, and this machine has only a superseded copy: project %s has been "+
+					"using the copy on %s since %s; move that copy to this path, or to start empty, create the path there",
 					h.Name, mergeQuoted(path), name, mark.Project, mark.Successor, versions.FormatTime(mark.Time))
 			} else if slices.Contains(p.project.Checkout.PersonalPaths, path) {
 				p.Refuse("%s is missing on %s; this machine has expanded ~ or .. in the Compose file, and the result means nothing there: "+

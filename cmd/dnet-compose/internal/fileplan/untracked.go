@@ -48,14 +48,14 @@ func (p *Planner) AskAboutMounts(moving []string) plan.Plan {
 		question.Text = fmt.Sprintf("%s is a writable mount, and Git does not track it. Copy it to %s?", name, lists.Join(lacking))
 
 		if question.MayStartEmpty {
-			question.Text += " If it holds the data of your development, answer no, and it starts empty."
+			question.Text += " If it holds your development data, answer no, and it starts empty."
 			remedies = append(remedies, fmt.Sprintf("to start %s empty instead, leave its flag out, and first run: %s", name, p.createEmptyCommand(p.FindHost(lacking[0]), root)))
 		}
 		p.MountQuestions = append(p.MountQuestions, question)
 	}
 
 	names := lists.Map(roots, p.nameInProject)
-	text := fmt.Sprintf("%s lacks %s; Git tracks no file of such a writable mount, so it may hold a build or the data of your development\n"+
+	text := fmt.Sprintf("%s lacks %s; Git tracks no file in such a writable mount, so dnet cannot tell whether it holds build output or your development data\n"+
 		"to copy this checkout's files, and keep them current until a container writes there, %s", lists.Join(hosts), summarizePaths(names), p.adviseCopy(names))
 	for _, remedy := range remedies {
 		text += "\n" + remedy

@@ -170,7 +170,7 @@ func (f *Fleet) connectHost(ctx context.Context, h *Host, line project.Host, nee
 	info, err := f.describeDaemon(ctx, h.Link.Daemon, needsDaemon)
 	if err != nil {
 		return fmt.Errorf("%w; check that dnet runs there, "+
-			"and that a login other than root is in the group of its setting socketgroup", err)
+			"and that the login is root, or is in the group that dnet's setting socketgroup names", err)
 	}
 	h.setInfo(info)
 	f.recognizeCheckout(ctx, h)
@@ -199,7 +199,7 @@ func checkIdentity(ctx context.Context, h *Host, line project.Host) error {
 	}
 
 	if !slices.ContainsFunc(line.Members, isMeant) {
-		return errors.New("from here, that name leads to another machine than the project's host; " +
+		return errors.New("from this machine, that name does not lead to the project's host, but to another machine; " +
 			"correct your SSH or Docker configuration, or run the command in the project's directory")
 	}
 

@@ -38,7 +38,7 @@ func (f *Fleet) joinOwnHost(ctx context.Context, needsDaemon bool) error {
 		return nil
 	}
 	if needsDaemon && !f.Daemon.Local() {
-		return project.Invalidf("the daemon must be this host's; run the command on a host of the cluster, without --host and DNET_HOST")
+		return project.Invalidf("this command needs the daemon of this machine; run the command on a host of the cluster, without --host and DNET_HOST")
 	}
 
 	info, err := f.describeDaemon(ctx, f.own.Link.Daemon, needsDaemon)

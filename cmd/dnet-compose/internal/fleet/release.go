@@ -31,5 +31,5 @@ func newTooOldError(finding string) error {
 
 // newNoAgentError returns the error for a host whose dnet rejects the command that starts the agent.
 func newNoAgentError(host string, cause error) error {
-	return newTooOldError(fmt.Sprintf("%s runs a release without the agent (%v)", host, cause))
+	return newTooOldError(fmt.Sprintf("%s runs a version of dnet without the agent (%v)", host, cause))
 }

@@ -38,7 +38,7 @@ func connectThrough(t *testing.T, script string) (*Fleet, error) {
 func TestHostWithoutAnAgentIsTooOld(t *testing.T) {
 	_, err := connectThrough(t, `echo 'dnet: unknown command "agent"' >&2; exit 2`)
 
-	for _, want := range []string{"far runs a release without the agent", `unknown command "agent"`, "upgrade it to " + version.Previous} {
+	for _, want := range []string{"far runs a version of dnet without the agent", `unknown command "agent"`, "upgrade it to " + version.Previous} {
 		projecttest.Contains(t, "the error", fmt.Sprint(err), want)
 	}
 }

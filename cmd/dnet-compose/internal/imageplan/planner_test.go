@@ -43,7 +43,7 @@ func TestPlanImages(t *testing.T) {
 		},
 		{
 			name: "--pull never", service: pulled, change: onNoHost, request: plan.Request{Pull: "never"},
-			want: `refused: image x of service "web" is on no host that may pass it on, and may be neither pulled nor built; load it on this machine, and add --local-images`,
+			want: `refused: image x of service "web" is on no host that may send it to the others, and this command may neither pull nor build it; load it on this machine, and add --local-images`,
 		},
 	} {
 		s := surveytest.NewSite()

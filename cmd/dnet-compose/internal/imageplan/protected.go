@@ -188,7 +188,7 @@ func (p *Planner) chooseProtectedImage(g *imageGroup) *candidate {
 	}
 
 	if !p.mayDistribute(g, chosen) {
-		p.Refuse("service %q has data, and its image %s is that of %s, a worker, which may not pass it on; %s",
+		p.Refuse("service %q has data, and needs the image %s from %s, but that host is a worker, and workers may not send images to other hosts; %s",
 			services[0], g.name, chosen.host.Name, p.imageChoiceAdvice(g))
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 const format = 1
 
 // ErrNewerFormat means that a later release has stored a record.
-var ErrNewerFormat = errors.New("a later release of dnet has written it; upgrade dnet on this host")
+var ErrNewerFormat = errors.New("a later version of dnet has written it; upgrade dnet on this host")
 
 // Stored are the types that hosts store.
 type Stored interface{ Record | Tags }

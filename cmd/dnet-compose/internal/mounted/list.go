@@ -161,7 +161,7 @@ func readListFile(path string) (*checksumList, error) {
 		return nil, err
 	}
 	if out.Version != listVersion {
-		return nil, fmt.Errorf("has the format %d of another release", out.Version)
+		return nil, fmt.Errorf("has the format %d, from another version of dnet", out.Version)
 	}
 	return out, nil
 }

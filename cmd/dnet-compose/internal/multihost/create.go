@@ -32,14 +32,14 @@ func (d *Docker) refuseCreation(r *http.Request) error {
 		switch {
 		case !slices.Contains(needed, h):
 		case h.SSHCommand == "":
-			advice = append(advice, "on "+h.Name+", outside dnet compose with")
+			advice = append(advice, "on "+h.Name+", outside \"dnet compose with\"")
 		default:
 			advice = append(advice, "on "+h.Name+", as in: "+h.SSHCommand+" docker run ...")
 		}
 	}
 
 	if len(advice) == 0 {
-		return errorf(http.StatusForbidden, "%suse docker compose run, or run docker outside dnet compose with", refusal)
+		return errorf(http.StatusForbidden, "%suse docker compose run, or run docker outside \"dnet compose with\"", refusal)
 	}
 	return errorf(http.StatusForbidden, "%srun it where its volumes or containers are:\n%s", refusal, strings.Join(advice, "\n"))
 }

@@ -63,7 +63,7 @@ func (p *Planner) explainFixedOption(key string) string {
 		return fmt.Sprintf("it has two interfaces; remove that option; or add to %s: network %s: %s; "+
 			"or, to keep a bridge on each host: network %[2]s: local", p.project.FileName(), key, cnm.OptOneInterface)
 	case p.FindPreviousRelease() != "":
-		return p.FindPreviousRelease() + " runs an earlier release of dnet; upgrade that host first"
+		return p.FindPreviousRelease() + " runs an earlier version of dnet; upgrade that host first"
 	}
 	return "it exists with another value, which cannot change while it is in use; first run: " + p.Command("down")
 }

@@ -104,7 +104,7 @@ func (p *Planner) checkNetworkManagers(key string) {
 		}
 
 		p.WarnOrRefuse(p.hasRunOn(name, key), "service %q has NET_ADMIN, but on network %q its default route is on a second interface, eth1, "+
-			"which rules for eth0 miss; to give it one interface, %s; to accept that, add to %s: network %[2]s: %[5]s",
+			"so firewall rules for eth0 do not apply to it; to give it one interface, %s; to accept that, add to %s: network %[2]s: %[5]s",
 			name, key, cure, p.project.FileName(), project.OptTwoInterfaces)
 	}
 }

@@ -41,7 +41,7 @@ func (p *Planner) planPolicyAdditions(additions plan.ApplyPolicies) {
 	}
 
 	for _, name := range p.ListRouters() {
-		p.Note("service %q will stop routing for others: policies need the source check, so it is recreated with that before they are added", name)
+		p.Note("service %q will stop routing for others: policies need the source check, so it is recreated with that check before the policies are added", name)
 	}
 	p.latePolicies = []plan.Action{additions}
 }

@@ -71,7 +71,7 @@ func findDockerObstacle(p *project.Project, s survey.Survey) string {
 			setting = "userland-proxy"
 		}
 		if setting != "" && len(p.ServicesOn(h.Name, p.All())) > 0 {
-			return fmt.Sprintf("Docker on %s has %s off, which dnet's ports do not obey", h.Name, setting)
+			return fmt.Sprintf("Docker on %s has %s off, and ports that dnet publishes ignore that setting", h.Name, setting)
 		}
 	}
 

@@ -26,12 +26,12 @@ func (p *Planner) checkData(h *survey.Facts, service string) {
 		for _, other := range p.listWriters(h, service, mount) {
 			switch {
 			case !p.hasUsedData(h, mount) || p.isSucceededBy(other):
-				p.Refuse("on %s, service %q would write to %s, which service %[2]q of project %[4]s has\n"+
+				p.Refuse("on %s, service %q would write to %s, which service %[2]q of project %[4]s uses\n"+
 					"to give this project its own, %s\nto share it, %s\n%s",
 					h.Name, service, plan.Merge(lists.Join, describe(mount)), other,
 					plan.Merge(joinSteps, adviseOwn(mount)), plan.Merge(joinSteps, p.adviseSharing(service, mount)), p.adviseTakeOver(other))
 			case !p.declaresSharing(h, other, service, mount):
-				p.Warn("%s: service %q shares %s with project %s; to part them, choose the project that starts afresh, %s, "+
+				p.Warn("%s: service %q shares %s with project %s; to separate them, choose the project that will start without the data, %s, "+
 					"and run its up with --leave-data %[2]s; to keep sharing it, %[6]s",
 					h.Name, service, describe(mount), other, adviseOwn(mount), p.adviseSharing(service, mount))
 			}
@@ -59,7 +59,7 @@ func adviseOwn(mount project.WrittenMount) string {
 
 func (p *Planner) adviseSharing(service string, mount project.WrittenMount) string {
 	if mount.Volume != "" && len(p.project.Model.Volumes[mount.Key].DriverOpts) == 0 {
-		return fmt.Sprintf("give volume %q the key external: true", mount.Key)
+		return fmt.Sprintf("declare volume %q with external: true", mount.Key)
 	}
 
 	return fmt.Sprintf("add to %s: service %s: %s=%s", p.project.FileName(), service, project.OptSharedData, mount.Mount)

@@ -17,7 +17,7 @@ func (p *Planner) checkNetworks(service string) {
 			continue
 		}
 
-		const own, shared = "set the network's name from a variable of its env file", "give it the key external: true"
+		const own, shared = "set the network's name from a variable of its env file", "declare it with external: true"
 		for _, other := range p.listNamesakes(service, network) {
 			isNewcomer := !p.hasUsedNetwork(network, slices.Concat(p.project.All(), lists.SortedKeys(p.deployed))...) || p.isSucceededBy(other)
 
@@ -27,7 +27,7 @@ func (p *Planner) checkNetworks(service string) {
 				p.Refuse("network %s belongs to project %s too, and both have a service %q\n"+
 					"to give this project its own, %s\nto share it, %s\n%s", network, other, service, own, shared, p.adviseTakeOver(other))
 			default:
-				p.Warn("network %s is shared with project %s, whose containers reach this project's; to part them, "+
+				p.Warn("network %s is shared with project %s, whose containers reach this project's; to separate them, "+
 					"take one of the two down, %s, and run its up; to keep sharing it, %s in one of the two", network, other, own, shared)
 			}
 		}

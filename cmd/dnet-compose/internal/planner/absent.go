@@ -166,7 +166,7 @@ func (p *planner) checkUnlistedHosts() {
 // refuseUnlistedHost refuses the command because a host outside compose.hosts has the named containers or services.
 func (p *planner) refuseUnlistedHost(host string, names []string) {
 	p.Refuse("project %s has containers on %s (%s), which %s does not name; "+
-		"list that host without services for one run\n"+
+		"to remove them, list that host without services, and run up once\n"+
 		"if the host is down, run: %s; if it is gone for good, run: %s\n"+
 		"if they belong to another project of that name, give this one another with --project-name",
 		p.project.Name, host, lists.Join(names), p.project.FileName(),
@@ -293,7 +293,7 @@ func (p *planner) checkMoveFromAbsent(absent *absentHost, s types.ServiceConfig)
 	isDataAtHand := p.data.HasLiveCopy(s.Name)
 	mayHaveRunBefore := (absent.excused || isProjectDeployed) && !isDataAtHand
 	if writesData && !mayLeaveData && mayHaveRunBefore {
-		p.Refuse("service %q has no container yet, and may have its data on %s, which cannot be asked", s.Name, absent.name)
+		p.Refuse("service %q has no container yet, and may have its data on %s, which dnet cannot check", s.Name, absent.name)
 		addObstacle()
 	}
 }

@@ -115,7 +115,7 @@ func (p *planner) checkDockerAPI(h *survey.Facts) {
 		switch runsService := p.project.IsPlacedOn(h.Name, name) && slices.Contains(p.Services, name); {
 		case runsService && h.DockerAPI != "":
 			p.Refuse("%s serves the read-only Docker API at %q, not at the default path; "+
-				"mount that in the Compose file, in the place of the line for service %q", h.Name, h.DockerAPI, name)
+				"mount that path in the Compose file, and remove the option dockerapi of service %q", h.Name, h.DockerAPI, name)
 		case runsService:
 			p.Refuse("%s does not serve the read-only Docker API for service %q; %s", h.Name, name, dockerAPIAdvice)
 		case h.DockerAPI == "":

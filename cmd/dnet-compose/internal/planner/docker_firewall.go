@@ -59,8 +59,8 @@ func (p *planner) checkDockerPortSettings(services []string) {
 func (p *planner) checkSettingsAreKnown(h *survey.Facts, service string, taken []takenPort) {
 	i := slices.IndexFunc(taken, func(t takenPort) bool { return t.isNew })
 	if !h.PortSettings.Known && !h.Unlisted && i >= 0 {
-		p.Refuse("service %q: cannot read whether Docker on %s has iptables or userland-proxy off, in which case %s would be open wider "+
-			"than with Docker; let the login read dockerd's command line and configuration file, or, to open the port anyway, "+
+		p.Refuse("service %q: cannot read whether Docker on %s has iptables or userland-proxy off, in which case %s would be open to more "+
+			"clients than with Docker; let the login read dockerd's command line and configuration file, or, to open the port anyway, "+
 			"add to %s: service %[1]s: %[5]s", service, h.Name, taken[i], p.project.FileName(), project.OptBypassFirewall)
 	}
 }

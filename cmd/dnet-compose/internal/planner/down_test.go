@@ -49,7 +49,7 @@ volumes: {data: , lent: {external: true}}`), "a web;b web db")
 
 	s.Cluster.Policies = append(s.Cluster.Policies, httpapi.Policy{Name: "by-hand", NetworkID: "1"})
 	projecttest.Contains(t, "down with a policy that no up brings back", outline(Down(p, s.Survey, plan.Request{Services: p.All(), RemoveOrphans: true}, removal)),
-		"refused: policy by-hand would go with network app_default", "dnet policy rm by-hand.app_default")
+		"refused: policy by-hand would be deleted with network app_default", "dnet policy rm by-hand.app_default")
 
 	staging := Down(p, s.Survey, plan.Request{Services: p.All(), Selectors: []string{"--project-name=staging"}}, Removal{})
 	projecttest.Contains(t, "down beside an orphan", outline(staging), "dnet compose --project-name=staging --profile '*' down --remove-orphans")

@@ -99,7 +99,7 @@ func (p *planner) startsAnew(host, service string, step plan.Start) bool {
 // forecastRecreation says whether "up" recreates a container because of the service's own changes.
 func (p *planner) forecastRecreation(h *survey.Facts, service string, container survey.Container) plan.Forecast {
 	if p.ForcesRecreation(service) {
-		return plan.Forecast{Outcome: plan.Recreated, Reason: "a flag asks for that"}
+		return plan.Forecast{Outcome: plan.Recreated, Reason: "a flag of this command asks for it"}
 	}
 
 	settings := p.overrides.CompareSettings(h, service, container)

@@ -70,7 +70,7 @@ func TestGatewayOptions(t *testing.T) {
 		"a bridge takes no new ones":  {"", onB, []change{bridge(""), defaults("", private)}, creates + "]"},
 		"two interfaces":              {private, two, nil, refuses + `host_binding_ipv4="127.0.0.1", because it has two interfaces`},
 		"two interfaces, no effect":   {"gateway_mode_ipv4=nat", two, nil, creates + "]"},
-		"previous release":            {private, onB, []change{previous(2)}, refuses + `host_binding_ipv4="127.0.0.1", because c runs an earlier release`},
+		"previous release":            {private, onB, []change{previous(2)}, refuses + `host_binding_ipv4="127.0.0.1", because c runs an earlier version`},
 		"previous release, dockerd":   {"", onB, []change{previous(2), defaults("", private)}, "Docker on b binds ports to 127.0.0.1 by default"},
 		"unchanged":                   {private, onB, []change{exists(private)}, nothing},
 		"taken from dockerd":          {"", onB, []change{exists(trusted), defaults("", trusted)}, nothing},

@@ -22,7 +22,7 @@ func (p *planner) checkImageRights() {
 		}
 
 		checked = append(checked, service)
-		p.Refuse("service %q: policy %s allows it by the label %s, which comes from its image, and such a label grants a new container nothing; "+
+		p.Refuse("service %q: policy %s allows it by the label %s, which comes from its image, but policies ignore an image's labels on a new container; "+
 			"let the policy select a label that only the Compose file sets, such as %s=%[1]s",
 			service, e.ImageRights[i].Policy, e.ImageRights[i].Labels, cnm.LabelComposeService)
 	}

@@ -26,7 +26,7 @@ func TestRefusedNamedReplicas(t *testing.T) {
 	}
 
 	scaled := surveytest.Place(t, projecttest.Load(t, "services: {web: {image: x, scale: 2}}"), twoReplicas+";service web: named")
-	wantVerdict(t, "scale", scaled, surveytest.NewSite(), `refuse service "web" is named, so it can have only one container on each host`)
+	wantVerdict(t, "scale", scaled, surveytest.NewSite(), `refuse service "web" has the option named, so it can have only one container on each host`)
 }
 
 func TestNamedReplicasHaveTheirOwnData(t *testing.T) {

@@ -277,7 +277,7 @@ func Build(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 
 	built := lists.Filter(r.Services, func(name string) bool { return p.Services[name].Build != nil })
 	if len(built) == 0 {
-		planner.Warn("none of these services has the key build")
+		planner.Warn("none of these services has a build section")
 	}
 	planner.planImages(built)
 	return &planner.Plan

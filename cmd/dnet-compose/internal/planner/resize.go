@@ -76,7 +76,7 @@ func (p *planner) checkKeptPorts(s types.ServiceConfig) {
 
 	if len(published) > project.MaxPorts {
 		startAfresh := p.Command("down", s.Name) + " && " + p.Command("up", s.Name)
-		p.Refuse("service %q keeps its VIP, which publishes at most %d ports or ranges, counting IPv4 and IPv6 apart; "+
+		p.Refuse("service %q keeps its VIP, which publishes at most %d ports or ranges, counting IPv4 and IPv6 separately; "+
 			"to have Docker publish them, run: %s", s.Name, project.MaxPorts, startAfresh)
 	}
 }

@@ -33,7 +33,7 @@ func TestTakenPorts(t *testing.T) {
 	const (
 		single, replicas = "a;b web", "a web;b web"
 		usual, all       = `ports: ["80:80"]`, "0.0.0.0:80"
-		taken            = `b: service "web" needs port 80/tcp, which process "httpd" (pid 7) has`
+		taken            = `b: service "web" needs port 80/tcp, which process "httpd" (pid 7) uses`
 	)
 	fresh := func(*surveytest.Site) {}
 	replica := func(s *surveytest.Site) {
@@ -79,9 +79,9 @@ func TestTakenPorts(t *testing.T) {
 		"without root":    {single, usual, all, "", fresh, "which another process (see"},
 		"own container":   {single, usual, all, "", published, ""},
 		"own service":     {replicas, usual, all, "", elsewhere, ""},
-		"other service":   {single, usual, all, "dnetd", foreign, `which service "web" of project "wiki" has`},
+		"other service":   {single, usual, all, "dnetd", foreign, `which service "web" of project "wiki" uses`},
 		"own plugin port": {single, usual, all, "dnetd", byPlugin("app", port80), ""},
-		"other's range":   {single, usual, all, "dnetd", byPlugin("wiki", range79), "which container app-web-1 has"},
+		"other's range":   {single, usual, all, "dnetd", byPlugin("wiki", range79), "which container app-web-1 uses"},
 		"passes to a VIP": {replicas, usual, all, "dnetd", byPlugin("app", port80), ""},
 		"host network":    {single, usual + ", network_mode: host", all, "httpd", onHost, ""},
 		"leaves the host": {single, usual, all, "httpd", onHost, ""},
@@ -101,7 +101,7 @@ func TestStatusNotesTheProjectUnderAnotherName(t *testing.T) {
 	p := surveytest.Place(t, projecttest.Load(t, `services: {web: {image: x, ports: ["80:80"]}}`), "a web;b web")
 
 	notes := strings.Join(Status(p, s.Survey, plan.Request{Services: p.All()}), "\n")
-	projecttest.Contains(t, "the notes", notes, `service "web" of project "wiki" has a port that service "web" needs`, "add: -p wiki")
+	projecttest.Contains(t, "the notes", notes, `service "web" of project "wiki" uses a port that service "web" needs`, "add: -p wiki")
 }
 
 func TestReplicasAtAllIPv4Addresses(t *testing.T) {

@@ -76,7 +76,7 @@ func (f File) ParseSelectors() (Selectors, error) {
 	// Otherwise this environment would get the containers or the data of the checkout's other environments.
 	if f.Target != "" && (selectors.Name == "" || !hasDirectory) {
 		name := loader.NormalizeProjectName("shop-" + f.Target)
-		return selectors, Invalidf("%s: a target must name its project and its directory, with lines such as:\nproject: name %s\n%s",
+		return selectors, Invalidf("%s: an environment must name its project and its directory, with lines such as:\nproject: name %s\n%s",
 			f.Name(), name, DirectoryLine(name))
 	}
 
@@ -95,7 +95,7 @@ func isMisspelt(line string) bool {
 func (s *Selectors) add(kind, value string) error {
 	switch {
 	case value == "":
-		return fmt.Errorf("project: %s lacks its value", kind)
+		return fmt.Errorf("project: %s needs a value", kind)
 	case kind == "file":
 		s.Files = append(s.Files, value)
 	case kind == "env-file":
@@ -105,7 +105,7 @@ func (s *Selectors) add(kind, value string) error {
 	case s.Name != "":
 		return errors.New("an earlier line names the project too")
 	case value != loader.NormalizeProjectName(value):
-		return fmt.Errorf("%q is no project's name; use lowercase letters, digits, hyphens and underscores", value)
+		return fmt.Errorf("%q is not a valid project name; use lowercase letters, digits, hyphens and underscores", value)
 	default:
 		s.Name = value
 	}

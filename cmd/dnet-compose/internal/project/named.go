@@ -40,7 +40,7 @@ func (p *Project) checkNamed() (problems []error) {
 		checked[o.key] = true
 
 		if obstacle := p.findNamedObstacle(o.key); obstacle != "" {
-			problems = append(problems, lineError(p.FileName(), o.line, "service %q cannot be named, because it has %s", o.key, obstacle))
+			problems = append(problems, lineError(p.FileName(), o.line, "service %q cannot use the option named, because it has %s", o.key, obstacle))
 			continue
 		}
 

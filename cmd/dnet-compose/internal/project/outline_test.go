@@ -35,7 +35,7 @@ func TestOutlineCannotUseTheReadersMachine(t *testing.T) {
 		`{services: {web: {image: "${TOKEN}"}}}`:                "refers to a variable",
 		`{services: {web: {image: "$$$TOKEN"}}}`:                "refers to a variable",
 		`{services: {web: {image: "\x24TOKEN"}}}`:               "refers to a variable",
-		`{services: {web: {1: a, env_file: /home/ana/.env}}}`:   "no text",
+		`{services: {web: {1: a, env_file: /home/ana/.env}}}`:   "not a string",
 		`{volumes: {data: {driver_opts: {device: "$HOME/a"}}}}`: "refers to a variable",
 	} {
 		if _, err := load(compose); err == nil || !strings.Contains(err.Error(), want) {

@@ -208,14 +208,14 @@ func (p *Project) checkService(s types.ServiceConfig) error {
 	for _, key := range lists.SortedKeys(s.Networks) {
 		// Replicas would have the same address, which works only if each host has a bridge of its own.
 		if hasFixedAddress(s, key) && !p.HasNetworkOption(key, OptLocal) {
-			return fmt.Errorf("service %q has a fixed address on network %q, and the hosts %s; give it one host",
+			return fmt.Errorf("service %q has a fixed address on network %q, but runs on the hosts %s; give it one host",
 				s.Name, key, lists.Join(p.HostsByService[s.Name]))
 		}
 	}
 
 	// The replicas' ports go to one dnet service, for which the daemon has a limit.
 	if published, _ := SplitPorts(s.Ports); len(published) > MaxPorts {
-		return fmt.Errorf("service %q publishes more than %d ports or ranges, counting IPv4 and IPv6 apart; "+
+		return fmt.Errorf("service %q publishes more than %d ports or ranges, counting IPv4 and IPv6 separately; "+
 			"give it one host",
 			s.Name, MaxPorts)
 	}

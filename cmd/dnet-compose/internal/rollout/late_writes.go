@@ -82,7 +82,7 @@ func (e *Executor) checkNothingSaved(ctx context.Context, h *fleet.Host, roots [
 	}
 
 	return cnm.E("", cnm.Conflict, fmt.Errorf("%s: a container has written to %s since the command began, perhaps when it stopped, "+
-		"so that is data now, and the container stays; run the command again, which says how to go on", h.Name, lists.CommandLine(written...)))
+		"so that is data now, and the container stays; run the command again to see how to continue", h.Name, lists.CommandLine(written...)))
 }
 
 // listWritten returns those of some mounts that hold anything but dnet's unchanged copies on a host.

@@ -60,7 +60,7 @@ type Selection struct {
 func Select(flags Flags) (Selection, error) {
 	flags.Target = cmp.Or(flags.Target, os.Getenv(Variable))
 	if flags.Target != "" && !validName.MatchString(flags.Target) {
-		return Selection{Flags: flags}, project.Invalidf("target %q: want a name such as staging, for the file compose.staging.hosts", flags.Target)
+		return Selection{Flags: flags}, project.Invalidf("environment %q: want a name such as staging, for the file compose.staging.hosts", flags.Target)
 	}
 
 	s, err := readDirectory(flags, findDirectory(flags))
@@ -178,7 +178,7 @@ func (s Selection) ExplainMissingFile() error {
 		return cnm.E("", cnm.NotFound, fmt.Errorf("%s; go to the project, or check --target and %s", problem, Variable))
 	}
 
-	return cnm.E("", cnm.NotFound, fmt.Errorf("%s; choose a target with --target or %s: %s", problem, Variable, strings.Join(s.Targets, ", ")))
+	return cnm.E("", cnm.NotFound, fmt.Errorf("%s; choose an environment with --target or %s: %s", problem, Variable, strings.Join(s.Targets, ", ")))
 }
 
 // LacksTarget reports whether the command has no target, although its directory has only the files of targets.

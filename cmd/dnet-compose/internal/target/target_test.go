@@ -88,7 +88,7 @@ func TestSelect(t *testing.T) {
 			want: "compose.staging.hosts staging [compose.yaml] dev [web] ignores [COMPOSE_FILE COMPOSE_PROFILES]",
 		},
 		"target variable": {files: withLines, variable: "DNET_TARGET=staging", want: "compose.staging.hosts staging"},
-		"unknown target":  {files: withLines, flags: Flags{Target: "stage"}, want: "has no compose.stage.hosts; choose a target with --target or DNET_TARGET: staging"},
+		"unknown target":  {files: withLines, flags: Flags{Target: "stage"}, want: "has no compose.stage.hosts; choose an environment with --target or DNET_TARGET: staging"},
 		"path as target":  {files: withLines, flags: Flags{Target: "../staging"}, want: "want a name such as staging"},
 		"only targets":    {files: map[string]string{"compose.a.hosts": staging, "compose.b.hosts": staging}, want: "DNET_TARGET: a, b"},
 		"no name":         {files: map[string]string{"compose.a.hosts": "h1\nproject: directory /srv/a"}, flags: Flags{Target: "a"}, want: "must name its project"},
@@ -101,12 +101,12 @@ func TestSelect(t *testing.T) {
 		"other profile": {files: withLines, variable: "COMPOSE_PROFILES=debug,jobs", want: "--profile debug --profile jobs"},
 
 		"two names":      {files: map[string]string{"compose.hosts": production + "project: name b"}, want: "compose.hosts:6: an earlier line"},
-		"bad name":       {files: map[string]string{"compose.hosts": "project: name My Shop"}, want: `"My Shop" is no project's name`},
+		"bad name":       {files: map[string]string{"compose.hosts": "project: name My Shop"}, want: `"My Shop" is not a valid project name`},
 		"a misspelt key": {files: map[string]string{"compose.hosts": "h1\nproject: env_file a"}, want: `compose.hosts:2: unknown key "env_file"`},
 		"no colon":       {files: map[string]string{"compose.hosts": "h1\nproject env-file a"}, want: `want a line such as "project: directory PATH"`},
 		"no service":     {files: map[string]string{"compose.hosts": "h1\nservice: rollback"}, want: `want "service NAME: OPTION"`},
 		"a host's name":  {files: map[string]string{"compose.hosts": "project.example.com\nproject=ssh://project\nservices web"}, want: "compose.hosts mine"},
-		"no value":       {files: map[string]string{"compose.hosts": "project: file # a"}, want: "project: file lacks its value"},
+		"no value":       {files: map[string]string{"compose.hosts": "project: file # a"}, want: "project: file needs a value"},
 		"Windows":        {files: map[string]string{"compose.hosts": "\ufeff" + strings.ReplaceAll(production, "\n", "\r\n")}, want: asLines},
 	} {
 		t.Run(name, func(t *testing.T) {

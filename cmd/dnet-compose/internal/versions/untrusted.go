@@ -30,7 +30,7 @@ func CheckLiteral(value any) (err error) {
 			err = cmp.Or(err, CheckLiteral(key), CheckLiteral(item))
 		}
 	case map[any]any:
-		return errors.New("it has a key that is no text")
+		return errors.New("it has a key that is not a string")
 	}
 
 	return err
