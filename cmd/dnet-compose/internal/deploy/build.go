@@ -76,8 +76,8 @@ func (j *job) build(ctx context.Context) error {
 	return errors.Join(err, j.fleet.UnreachableError())
 }
 
-// push implements the verb push if compose.hosts names a directory. Each image is pushed by the host on which
-// the verb build builds it.
+// push implements the verb push for a project whose compose.hosts has a "project: directory" line. Each image is
+// pushed from the host that builds it.
 func (j *job) push(ctx context.Context) error {
 	isFlag := func(word string) bool { return strings.HasPrefix(word, "-") }
 	flags := lists.Filter(j.options.Args, func(word string) bool { return isFlag(word) && word != "--" && word != "--include-deps" })
@@ -88,7 +88,7 @@ func (j *job) push(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := j.fleet.UnreachableError(); err != nil { // another host would push an older image
+	if err := j.fleet.UnreachableError(); err != nil { // the builder may be down, and another host would push an older image
 		return err
 	}
 

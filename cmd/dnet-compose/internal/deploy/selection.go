@@ -15,7 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
-// A checkout has the files for development beside those for the hosts. This file keeps a forgotten flag from mixing them up.
+// A checkout contains Compose and env files both for development and for the hosts. The checks in this file catch a forgotten
+// flag that would deploy the wrong ones.
 
 // describeSelection returns the files that the command uses, for the record. It returns nil for a command without files.
 func (j *job) describeSelection() *versions.Selection {
@@ -45,7 +46,7 @@ func (j *job) describeSelection() *versions.Selection {
 	return described
 }
 
-// explainOtherSelection says how the command's target and files differ from those of the last deployment. It returns ""
+// explainOtherSelection says how the command's environment and files differ from those of the last deployment. It returns ""
 // if they do not, or if lines of compose.hosts have chosen them.
 func (j *job) explainOtherSelection(record *versions.Record) string {
 	now := j.describeSelection()
@@ -75,7 +76,7 @@ func (j *job) explainOtherSelection(record *versions.Record) string {
 		}
 	}
 
-	// On the host that has deployed, an override may come and go, and .env may list other files. No flag is forgotten then.
+	// On the host that deployed last, Compose may find other files because an override or .env has changed. That is no forgotten flag.
 	areBothFound := deployed.AreFound && now.AreFound && j.followsOwnDeployment(record)
 	if len(used.Files) == 0 && !j.runsTask(record) && !areBothFound {
 		compare("file", deployed.Files, now.Files, written.Files)
@@ -104,13 +105,13 @@ func describeFlags(flag string, values []string) string {
 	return lists.CommandLine(plan.RepeatFlag(flag, values)...)
 }
 
-// runsTask reports whether the command runs a service that only a second Compose file has, which the user has named.
+// runsTask reports whether the command is "run" with named Compose files, for a service that is not part of the deployed project.
 func (j *job) runsTask(record *versions.Record) bool {
 	return j.typedVerb == "run" && j.source.namesFiles && record.Outline != nil && !project.OutlineHasService(*record.Outline, j.options.Args[0])
 }
 
-// checkSelection returns what a command must settle before it deploys with another target or other files than the last
-// deployment: "up" asks, and the other verbs refuse.
+// checkSelection compares the command's environment and files with those of the last deployment. If they differ, it returns
+// a plan with a question for "up", and an error for the other verbs.
 func (j *job) checkSelection(record *versions.Record) (plan.Plan, error) {
 	var checked plan.Plan
 	if j.options.Kind == plan.Restore {
