@@ -68,6 +68,8 @@ func boot() []string {
 
 // configure does what an initramfs does with "ip=", which Debian's kernels do not read themselves. It leaves the MTU at 1500.
 func configure(ip, ip6 []string) (name, server string) {
+	check(netlink.LinkSetUp(must(netlink.LinkByName("lo")))) // without it, Go listens on IPv4 only
+
 	link := must(netlink.LinkByName(ip[5]))
 	check(netlink.LinkSetUp(link))
 	check(netlink.AddrAdd(link, &netlink.Addr{IPNet: &net.IPNet{IP: net.ParseIP(ip[0]), Mask: net.IPMask(net.ParseIP(ip[3]).To4())}}))
