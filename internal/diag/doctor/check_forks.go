@@ -73,7 +73,7 @@ func rivalMember(rival membership.Rival, forks membership.Forks, obeyed string) 
 	if forks.HasData {
 		fix = shellcmd.Steps("Start the etcd members that have the newer data. Only if they are lost, recover from this host's data. On this host, run:", "  dnet cluster recover")
 	}
-	return wrong(fix, "the etcd member at %s was reverted to older data, so this host does not obey it, and has no quorum", other)
+	return wrong(fix, "the etcd member at %s was reverted to older data, so this host ignores it, and has no quorum", other)
 }
 
 // unusedOwnMember returns the finding for a local etcd member that has quorum, but that the daemon does not use.
