@@ -11,6 +11,7 @@
 //
 // TestApplication runs the README's commands, from one server to three, and then the guides on hosts and data.
 // TestApplicationRestored loses the host that both builds and has the data, restores a backup, and lets that host return.
+// TestApplicationBackedUp lets the manual's timers take backups, and restores one on a new server whose port is probed.
 //
 // TestTraefik and TestCaddy follow the HTTPS guide, on a LAN where the certificate authority's name resolves to Pebble, an
 // ACME test server. The proxies and Prometheus come from conda-forge.

@@ -31,6 +31,8 @@ done
 type laptop struct {
 	host *host
 	user string
+	// variables are added to the user's environment, as in "A=1 B=2".
+	variables string
 }
 
 // newLaptop boots a machine whose user can log in to the cluster's hosts, as root unless a command names another user.
@@ -91,7 +93,7 @@ func (l laptop) home() string { return "/home/" + l.user }
 // try runs a script in the user's home directory, and returns what it prints.
 func (l laptop) try(script string) (string, error) {
 	asUser := "setpriv --init-groups --reuid " + l.user + " --regid " + l.user +
-		" env -i HOME=" + l.home() + " PATH=" + l.home() + "/.local/bin:/usr/bin"
+		" env -i HOME=" + l.home() + " PATH=" + l.home() + "/.local/bin:/usr/bin " + l.variables
 
 	return l.host.try(asUser + " bash -ec " + shellcmd.Word("cd\n"+script))
 }
