@@ -169,6 +169,23 @@ func TestFirstRefusalHasAllStepsAfterTheLossOfAServer(t *testing.T) {
 	})
 }
 
+func TestRestoreComesBeforeTheClientsOfTheData(t *testing.T) {
+	const file = `{services: {proxy: {image: app, volumes: ["cache:/cache"], depends_on: [web]}, web: {image: app, depends_on: [db]},
+		db: {image: app, volumes: ["data:/data"], depends_on: [vault]}, vault: {image: app}}, volumes: {data: {}, cache: {}}}`
+
+	withSite(t, func(s *fakeSite) {
+		s.useLaptop("alice")
+		s.publish("app", "1")
+		s.place(file, "host2 db proxy vault web")
+		s.succeeds("up")
+
+		s.Reinstall("host2")
+		refusal := s.fails("up", "1. dnet compose up --leave-data db db\n", "3. dnet compose up --leave-data proxy\n", "files of proxy")
+		s.followSteps(refusal)
+		s.wantRunning("host2", "db proxy vault web")
+	})
+}
+
 func TestOnlyAChangeOfTheClusterNeedsQuorum(t *testing.T) {
 	const file = "services: {web: {image: app}, own: {image: own}%s}"
 

@@ -116,7 +116,7 @@ func TestRefusalOfRunNamesTheHost(t *testing.T) {
 
 	for config, want := range map[string]string{
 		`{"Binds":["/backup:/backup","two:/data:ro"]}`: `:\non me@two:22, as in: ssh -p 22 me@two docker run ..."`,
-		`{"Mounts":[{"Source":"one"}]}`:                `:\non one, outside dnet compose with"`,
+		`{"Mounts":[{"Source":"one"}]}`:                `:\non one, outside \"dnet compose with\""`,
 		`{"VolumesFrom":["db-1:ro"]}`:                  `:\non me@two:22`,
 		`{"NetworkMode":"container:db-1"}`:             `:\non me@two:22`,
 		`{}`:                                           "use docker compose run",

@@ -72,25 +72,30 @@ func (r Request) UpCommandWith(flag string) string {
 }
 
 // ListRestoreSteps returns the steps that start some services without their lost data, restore it, and deploy the rest. The
-// other services start last, so that no migration runs before the restore.
-func (r Request) ListRestoreSteps(withoutData []string) []string {
+// other services start last, so that no migration runs before the restore. So do those in late, which have lost data too.
+func (r Request) ListRestoreSteps(withoutData, late []string) []string {
+	early := lists.Filter(withoutData, func(name string) bool { return !slices.Contains(late, name) })
+
 	alone := r
 	alone.IsOneOff = false
-	alone.Named = withoutData
-	alone.MoveData = lists.Intersect(r.MoveData, withoutData)
+	alone.Named = early
+	alone.MoveData = lists.Intersect(r.MoveData, early)
 
-	isAll := len(lists.Intersect(r.Services, withoutData)) == len(r.Services)
+	isAll := len(lists.Intersect(r.Services, early)) == len(r.Services)
 	if isAll {
 		alone.Named = r.Named
 	}
 
-	restore := "restore your backup with the service's own tool, as in: " + r.Command("exec", "-T", withoutData[0]) + " TOOL <BACKUP"
-	steps := []string{alone.UpCommand("--leave-data", withoutData...), restore}
-	if isAll {
-		return steps
+	restore := "restore your backup with the service's own tool, as in: " + r.Command("exec", "-T", early[0]) + " TOOL <BACKUP"
+	steps := []string{alone.UpCommand("--leave-data", early...), restore}
+	if !isAll {
+		steps = append(steps, r.UpCommand("--leave-data", late...))
+	}
+	if len(late) > 0 {
+		steps = append(steps, "if your backup includes files of "+lists.Join(late)+", restore them too")
 	}
 
-	return append(steps, r.UpCommand("--leave-data"))
+	return steps
 }
 
 // withSources returns the values of --move-data for some services.

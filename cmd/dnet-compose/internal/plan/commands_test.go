@@ -26,9 +26,9 @@ func TestSuggestedCommandKeepsTheChosenData(t *testing.T) {
 func TestOtherServicesStartAfterTheRestore(t *testing.T) {
 	const restore = "restore your backup with the service's own tool, as in: dnet compose exec -T db TOOL <BACKUP"
 
-	steps := Request{Services: []string{"db", "migrate"}}.ListRestoreSteps([]string{"db"})
+	steps := Request{Services: []string{"db", "migrate"}}.ListRestoreSteps([]string{"db"}, nil)
 	projecttest.Prints(t, "the steps", Numbered(steps), "1. dnet compose up --leave-data db db\n2. "+restore+"\n3. dnet compose up")
 
-	steps = Request{Services: []string{"db"}}.ListRestoreSteps([]string{"db"})
+	steps = Request{Services: []string{"db"}}.ListRestoreSteps([]string{"db"}, nil)
 	projecttest.Prints(t, "the steps for db alone", Numbered(steps), "1. dnet compose up --leave-data db\n2. "+restore)
 }

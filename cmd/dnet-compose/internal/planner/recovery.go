@@ -100,7 +100,7 @@ func (p *planner) adviseRecovery() {
 		steps = append(steps, fmt.Sprintf("in %s, move %s to the line of another host, and keep the lost host's line", p.project.FileName(), lists.Join(stranded)))
 	}
 	if len(withoutData) > 0 {
-		steps = append(steps, retry.ListRestoreSteps(withoutData)...)
+		steps = append(steps, retry.ListRestoreSteps(withoutData, p.project.SelectStartingClients(withoutData))...)
 	} else {
 		steps = append(steps, retry.repeatCommand())
 	}
