@@ -129,7 +129,9 @@ func TestLaptopAfterAnUpgrade(t *testing.T) {
 	}
 
 	// A renamed project follows the advice, except that it starts only its database.
-	output := laptop.fails("sed -i 's/name unlike/name store/' compose.hosts; dnet compose up db")
+	output := laptop.fails("sed -i 's/name unlike/name store/' compose.hosts; dnet compose up db", `set each volume's "name:"`)
+	laptop.run("sed -i 's/data: {}/data: {name: unlike_data}/' compose.yaml")
 	laptop.run(findAdvice(t, output, "dnet: 1. ") + "; " + findAdvice(t, output, "dnet: 2. ") + "; " + findAdvice(t, output, "dnet: 3. ") + " db")
+	laptop.run("dnet compose exec -T db cat /data/rows", "order")
 	laptop.fails("dnet compose -p unlike up --yes db", "belongs to project store")
 }
