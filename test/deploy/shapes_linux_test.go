@@ -72,7 +72,7 @@ func (p project) operate() {
 	p.runs("db||")
 	p.run("dnet compose start", "changed: host1, host2, host3;")
 	p.serves("192.0.2.1", 8080, "2 2 2")
-	p.run("dnet compose restart db", "host1: restart db web", "host3: restart web") // a link asks for that
+	p.run("dnet compose restart db", "host1: restart db\n", "host1: restart web\n", "host3: restart web") // a link asks for that
 	p.run("dnet compose logs db | grep -c started", "2")
 }
 
