@@ -41,6 +41,8 @@ type Filter struct {
 	// seen is the number of changes by other programs that f.seal had counted when the rule cache (f.states) was last
 	// known to be valid.
 	seen int
+	// hidden counts the changes by other programs that only Observe has found, because they coincided with ours.
+	hidden int
 	// own counts the changes that this Filter has made to the tables.
 	own int
 	// leadDue is true if the jumps that we insert above Docker's rules in the FORWARD chain are out of date. KeepLead
@@ -384,10 +386,13 @@ func (f *Filter) Observe(ctx context.Context) ([]netstate.Part, error) {
 	if err != nil {
 		return nil, cnm.Wrap("iptables", err)
 	}
-	inForce := f.inForce(states)
+	inForce, cached := f.inForce(states), slices.Clone(f.states)
 	f.forget()
 	for i, s := range states {
 		s.confirm(inForce, f.families[i].family, f.options.prefix())
+		if cached[i] != nil && (!s.whole || !maps.Equal(s.present, cached[i].present)) {
+			f.hidden++
+		}
 		maps.Copy(f.wanted[i], s.present)
 		if s.whole {
 			f.states[i] = s

@@ -52,7 +52,7 @@ func (f *Filter) changes() (seen, own int, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	err = f.inspect()
-	return f.seen, f.own, err
+	return f.seen + f.hidden, f.own, err
 }
 
 // verify reports whether our rules in the kernel still match the cached copy, and discards the cache if they do not. It

@@ -2,6 +2,8 @@ package iptables_test
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -93,6 +95,35 @@ func TestWatchNotifiesOfOthersOnly(t *testing.T) {
 		default:
 		}
 	})
+}
+
+// TestWatchNoticesAFlushDuringARepair flushes a chain before the filter has read the sizes that its own change left.
+func TestWatchNoticesAFlushDuringARepair(t *testing.T) {
+	kerneltest.RequireRoot(t)
+	const script = "#!/bin/sh\n/usr/sbin/iptables-legacy-restore \"$@\" || exit\n" +
+		"[ ! -e $0.flush ] || /usr/sbin/iptables-legacy --wait --table nat --flush " + prefix + "PUB-ANY\n"
+
+	wrapper := filepath.Join(t.TempDir(), "iptables-legacy-restore")
+	if err := os.WriteFile(wrapper, []byte(script), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", filepath.Dir(wrapper)+":"+os.Getenv("PATH"))
+
+	s := newScratch(t, iptables.VariantLegacy)
+	rules := changes(netstate.Add, "network/1", ports(1, 1)...)
+	s.apply(rules)
+	w := s.watch()
+	defer w.end()
+
+	s.run("iptables -D FORWARD 1")
+	w.hears("the deleted jump")
+
+	if err := os.WriteFile(wrapper+".flush", nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	s.apply(rules)
+	s.observed() // this replaces the cached rules with the flushed ones
+	w.hears("the flush during the repair")
 }
 
 // TestWatchLeavesNothing counts goroutines and descriptors.
