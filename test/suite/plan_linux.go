@@ -29,6 +29,9 @@ func systemTests() []selection {
 		{dir: "test/hook", only: []string{"TestContainerGetsItsNetworks"}},
 		{dir: "test/compat"},
 		{dir: "test/demo"},
+		// These two need no daemon. They use the cores while the last of the others wait.
+		{dir: "internal/engine"},
+		{dir: "test/simulation"}, // the race detector makes it ten times slower
 	}
 }
 
@@ -45,7 +48,6 @@ func kernelTests() []selection {
 		{dir: "test/overlay", skip: []string{"TestKeysChangeWithoutHost"}},
 		{dir: "test/flowcache", skip: []string{"TestDataIsIntact"}},
 		{dir: "engine"},
-		{dir: "internal/engine"},
 		{dir: "dhcp"},
 		{dir: "test/crash", skip: []string{"TestFailuresOnLinux", "TestParentFailuresOnLinux"}}, // both also run on the fake kernel
 		{dir: "test/hosts"},
@@ -61,7 +63,6 @@ func kernelTests() []selection {
 		{dir: "test/drift", skip: []string{"TestBridgeNetwork"}},
 		{dir: "internal/datastore/etcd", skip: []string{"TestCluster"}},
 		{dir: "test/compat/controller"},
-		{dir: "test/simulation"}, // the race detector makes it ten times slower
 		{dir: "internal/kernel/firewalld", skip: []string{
 			"TestTrafficThroughTheRealOne", "TestPublishedPortBesideTheRealOne", "TestDormantUntilItStarts", "TestOperator",
 		}},
@@ -148,8 +149,8 @@ func shortForm(tree testTree) form {
 	unit, kernel := unlistedInShortForm(tree)
 	return form{guest: noGuest, reportRest: true, tiers: []tier{
 		{name: "unit", cached: true, jobs: 3, packages: append(whole("test/rig"), unit...)},
-		{name: "system", keep: true, waits: true, jobs: 5, budget: 330 * time.Second, packages: systemTests()},
-		{name: "kernel", keep: true, jobs: 5, budget: 480 * time.Second, packages: slices.Concat(kernelTests(), sourceTests(), kernel)},
+		{name: "system", keep: true, waits: true, jobs: 5, budget: 380 * time.Second, packages: systemTests()},
+		{name: "kernel", keep: true, jobs: 5, budget: 430 * time.Second, packages: slices.Concat(kernelTests(), sourceTests(), kernel)},
 	}}
 }
 
