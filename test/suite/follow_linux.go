@@ -11,6 +11,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
@@ -49,6 +50,9 @@ type testID struct{ Package, Test string }
 
 // report prints a line for each package and the output of each failed test, and keeps the results.
 type report struct {
+	// following guards all fields while follow runs.
+	following sync.Mutex
+
 	out io.Writer
 	// verbose also prints the output of the tests that pass.
 	verbose bool
@@ -78,12 +82,22 @@ func newReport(out io.Writer, ended func([]skippedTest)) *report {
 
 func (r *report) printf(format string, args ...any) { _, _ = fmt.Fprintf(r.out, format, args...) }
 
-// follow reads the output of `go test -json` to its end.
+// follow reads the output of `go test -json` to its end. Several calls may run at once.
 func (r *report) follow(from io.Reader) error {
-	return readTests(from, r.event, func(line string) { r.printf("%s\n", line) })
+	return readTests(from, r.event, r.printLine)
+}
+
+func (r *report) printLine(line string) {
+	r.following.Lock()
+	defer r.following.Unlock()
+
+	r.printf("%s\n", line)
 }
 
 func (r *report) event(e testEvent) {
+	r.following.Lock()
+	defer r.following.Unlock()
+
 	e.Package = path.Clean("./" + strings.TrimPrefix(e.Package, "github.com/docker/libnetwork"))
 	switch e.Action {
 	case "output":

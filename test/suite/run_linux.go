@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -162,7 +163,7 @@ func (b batch) dirs(root string) (dirs []string) {
 }
 
 // batches splits a tier by module. The go command names a test binary after the last element of its package's path. In a
-// tier that keeps its binaries, a package whose name is taken therefore goes into a later batch.
+// tier that keeps its binaries, a package whose name is taken therefore goes into another batch.
 func (t tier) batches(tree testTree) (out []batch) {
 	for _, s := range t.packages {
 		module, namesake := tree[s.dir].module, func(o selection) bool { return path.Base(o.dir) == path.Base(s.dir) }
@@ -177,27 +178,45 @@ func (t tier) batches(tree testTree) (out []batch) {
 	return out
 }
 
-// run runs `go test` for each batch, and returns the CPU time of all its processes.
-func (t tier) run(ctx context.Context, tree testTree, r *report) (total time.Duration, err error) {
-	var errs []error
-	for i, b := range t.batches(tree) {
-		cmd, err := t.command(ctx, b, i)
-		if err != nil {
-			return 0, err
-		}
-		events, err := cmd.StdoutPipe()
-		if err != nil {
-			return 0, err
-		}
-		if err := cmd.Start(); err != nil {
-			return 0, err
-		}
-		if err := errors.Join(r.follow(events), events.Close(), cmd.Wait()); err != nil {
-			errs = append(errs, fmt.Errorf("tier %s: go test: %w", t.name, err))
-		}
-		total += cpuTime(cmd.ProcessState)
+// run runs `go test` for each batch, and returns the CPU time of all its processes. The batches run side by side, because all
+// but the first are too small to keep the cores busy.
+func (t tier) run(ctx context.Context, tree testTree, r *report) (total time.Duration, _ error) {
+	batches := t.batches(tree)
+	spent, errs := make([]time.Duration, len(batches)), make([]error, len(batches))
+
+	var running sync.WaitGroup
+	for i, b := range batches {
+		running.Go(func() { spent[i], errs[i] = t.runBatch(ctx, b, i, r) })
 	}
+	running.Wait()
+
+	for _, cpu := range spent {
+		total += cpu
+	}
+
 	return total, errors.Join(errs...)
+}
+
+// runBatch runs `go test` for a batch, and returns the CPU time of all its processes.
+func (t tier) runBatch(ctx context.Context, b batch, number int, r *report) (time.Duration, error) {
+	cmd, err := t.command(ctx, b, number)
+	if err != nil {
+		return 0, err
+	}
+
+	events, err := cmd.StdoutPipe()
+	if err != nil {
+		return 0, err
+	}
+	if err := cmd.Start(); err != nil {
+		return 0, err
+	}
+
+	if err = errors.Join(r.follow(events), events.Close(), cmd.Wait()); err != nil {
+		err = fmt.Errorf("tier %s: go test: %w", t.name, err)
+	}
+
+	return cpuTime(cmd.ProcessState), err
 }
 
 // command returns the `go test` for a batch. It starts each test binary through execTest,
