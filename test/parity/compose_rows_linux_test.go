@@ -105,7 +105,7 @@ func composeNetworkTrials() []trial {
 		{rows: "networks.external, external.name", steps: network("external: {name: net}"), shows: connected},
 		{rows: "networks.internal", before28: remoteNames, steps: network(plain + ", internal: true"), from29: unlistedPorts, shows: onOwn},
 		{rows: "networks.internal", with: "a later change", before28: remoteNames, steps: slices.Concat(network(plain+", internal: true"), []step{{both, "compose down"}}, network(plain)), shows: "app goes out by IPv4",
-			differs: `^-.*(goes out|port 8080|lists|www.example.test)`, doctor: "omitting --internal", note: "The dnet network outlives Docker's, with its settings. Run `dnet network rm` after `down`."},
+			differs: `^-.*(goes out|port 8080|lists|www.example.test)`, doctor: "omitting --internal", note: "When Docker's network is removed, the dnet network remains and keeps its old settings. Run `dnet network rm` after `docker compose down`."},
 		{rows: "networks.enable_ipv6", steps: network(plain + ", enable_ipv6: true"), shows: "app goes out by IPv6", since: 27, differs: ipv6Exit, doctor: "one_interface", note: noIPv6Exit},
 		{rows: "networks.enable_ipv4", with: "false", steps: network(plain + ", enable_ipv6: true, enable_ipv4: false"), shows: "p-peer-1 reaches app@p_own/6", since: 28,
 			differs: ipv4Exit, doctor: "one_interface", note: onlyIPv4Exit},

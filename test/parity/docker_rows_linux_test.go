@@ -18,14 +18,14 @@ const (
 
 // The notes that several rows share.
 const (
-	useIP        = "Docker does not know the subnet. Use the endpoint option `ip=ADDRESS`. Docker 29 ignores the address instead of failing, and `dnet doctor` reports that."
+	useIP        = "Docker rejects a static address because it does not know the network's subnet. Use the endpoint option `ip=ADDRESS`. Docker 29 ignores the address instead of failing, and `dnet doctor` reports the ignored address."
 	useSubnet    = "dnet allocates the addresses. Use the driver option `subnet=CIDR`."
-	usePool      = "dnet allocates the addresses. Give this to `dnet network create`, and let Docker join that network."
-	useNull      = "Each Docker would allocate the same addresses. Use the IPAM driver `null`."
-	useAlias     = "Compose passes on no link to a service without a container on this host. Give the target a network alias."
-	noLinkLocal  = "Other hosts cannot reach the address. Use the endpoint option `ip=ADDRESS`."
-	onlyIPv4Exit = "Containers still use IPv4 to the outside and for published ports, and have no IPv6 there. Use `one_interface`."
-	noIPv6Exit   = "Containers have IPv6 among themselves, but not to the outside, and a published port hides its IPv6 clients' addresses. Use `one_interface`."
+	usePool      = "dnet allocates the addresses. Pass these settings to `dnet network create`, and then let Docker join that network."
+	useNull      = "Docker would allocate the same addresses on every host. Use the IPAM driver `null`."
+	useAlias     = "Compose ignores a link if the target service runs no container on this host. Give the target service a network alias."
+	noLinkLocal  = "Containers on other hosts cannot reach the link-local address. Use the endpoint option `ip=ADDRESS`."
+	onlyIPv4Exit = "Outbound traffic and published ports still use IPv4 instead of IPv6. Use the driver option `one_interface`."
+	noIPv6Exit   = "Containers can reach each other over IPv6, but cannot reach external IPv6 addresses. Published ports do not preserve the source address of IPv6 clients. Use the driver option `one_interface`."
 )
 
 // ipv6Exit matches the differences that noIPv6Exit explains.
@@ -98,9 +98,9 @@ func runTrials() []trial {
 		{rows: "docker run --network", with: "bridge", steps: here("start app -p 8080:80"), shows: "far reaches port 8080/tcp: app"},
 		{rows: "docker run --network", with: "container:NAME", steps: here("start app --network container:near"), shows: "app reaches far@net by tcp: far sees near@net"},
 		{rows: "docker run --network", with: "a container of another host", steps: here("start app --network container:far"), shows: "app reaches near@net",
-			refused: "No such container", note: "Containers that share a namespace must be on one host."},
+			refused: "No such container", note: "Containers that share a network namespace must run on the same host."},
 		{rows: "docker run --network", with: "host", steps: here("start app --network host"), shows: "app reaches near@net",
-			differs: `^-app reaches \w+@`, note: "The host does not reach containers at their overlay addresses. Enable [host access](../guides/access.md)."},
+			differs: `^-app reaches \w+@`, note: "The host cannot reach containers at their overlay addresses. Enable [host access](../guides/access.md)."},
 		{rows: "docker run --network", with: "driver-opt=ip", steps: here("start app --network name=net,<<|driver-opt=>>ip=10.81.0.77", showAddress), shows: "prints inet 10.81.0.77/24", mended: true},
 		{rows: "docker run --network-alias", steps: run("--network-alias api --network-alias Api.Example.org --network-alias my_db"), shows: "far resolves Api.Example.org to app@net"},
 		{rows: "docker run --network-alias", with: "one alias on two hosts", before28: `^-\w+ resolves api`, steps: append(run("--network-alias api"), step{second, "start peer --network net --network-alias api"}), shows: "near resolves api to peer@net"},
@@ -108,7 +108,7 @@ func runTrials() []trial {
 		{rows: "docker run --network-alias", with: "the other records of an outside name", before28: "^-stranger resolves www", steps: run("--network-alias " + outsideName), shows: "far resolves _acme-challenge.www.example.test TXT to token"},
 		{rows: "docker run --hostname, --domainname", steps: run("--hostname mail --domainname corp.test", "docker exec app hostname -f"), names: "mail.corp.test", shows: "far resolves mail to app@net"},
 		{rows: "docker run --hostname", with: "its line in /etc/hosts", steps: run("--hostname mail", `docker exec app grep mail /etc/hosts | sed 's/\.[0-9]*\s/.N /'`), shows: "prints 10.81.0.N mail",
-			differs: `^.prints .*N mail`, onlyIn: 28, note: "Docker 28 writes the address as `::ffff:10.0.0.2`, which `hostname -i` can print. Use the host name."},
+			differs: `^.prints .*N mail`, onlyIn: 28, note: "Docker 28 writes the container's address in IPv4-mapped form, such as `::ffff:10.0.0.2`, so `hostname -i` can print that form. Use the host name instead of the address."},
 		{rows: "docker run --uts", steps: run("--uts host"), names: "host1", shows: connected},
 		{rows: "docker run --add-host", steps: run("--add-host far:192.0.2.254", "docker exec app nc far 80"), shows: "prints outside"},
 		{rows: "docker run --add-host", with: "host-gateway", steps: run("--add-host gate:host-gateway -p 8080:80", "await 'docker exec app nc -w 3 gate 8080 | grep -o ^net'"), shows: "prints net"},
@@ -126,7 +126,7 @@ func runTrials() []trial {
 		{rows: "docker run --cap-drop, --read-only, --user", steps: run("--cap-drop ALL --read-only --user 1000"), shows: connected},
 		{rows: "docker run --cap-add", with: "NET_ADMIN, to add an address", shows: "prints net",
 			steps:   append(run("--cap-add NET_ADMIN", "docker exec app ip address add 10.81.0.200/24 $("+showDevice+")"), step{second, "docker exec far nc -w 3 10.81.0.200 80 | cut -c -3"}),
-			differs: "^-prints net", note: "Hosts carry only the addresses that dnet has allocated, because policies rely on them. Use a [service's VIP](../guides/services.md)."},
+			differs: "^-prints net", note: "Hosts forward traffic only for addresses that dnet allocated, because policies rely on those addresses. Use a [service's VIP](../guides/services.md)."},
 		{rows: "docker run --restart", steps: run("--restart always -p 8080:80", "await 'docker exec app nc 127.0.0.1 80' >/dev/null; kill $(docker inspect -f '{{.State.Pid}}' app)", `await "docker inspect -f '{{.RestartCount}} {{.State.Status}}' app | grep '1 running'"`), shows: connected},
 		{rows: "docker run --rm", steps: here("docker run --rm --name app --network net box nc far 80 | cut -c -3"), names: "app", shows: "prints net"},
 		{rows: "docker run --health-cmd", steps: run("--health-cmd 'exit 1' --health-interval 1s --health-retries 1", `await "docker inspect -f '{{.State.Health.Status}}' app | grep unhealthy"`), shows: "far resolves app to app@net"},
@@ -172,15 +172,15 @@ func optionTrials() []trial {
 		{rows: row, with: "subnet", steps: create("<<--subnet |-o subnet=>>10.82.0.0/24", showOwn), shows: "prints 10.82.0."},
 		{rows: row, with: "driver.mtu", steps: create(prefix+"driver.mtu=1300", "docker exec app cat /sys/class/net/eth0/mtu"), shows: "prints 1300"},
 		{rows: row, with: "one_interface", steps: create(dualStack + " <<|-o one_interface=true>>"), shows: "app goes out by IPv6", since: 27,
-			differs: "^-app lists", note: "Ports work, but Docker does not list them. Use `dnet port`."},
+			differs: "^-app lists", note: "Published ports work, but Docker does not list them. List them with `dnet port`."},
 	}
-	const gateway = "Docker's `docker_gwbridge` leads to the outside, with its own options. Use `one_interface`."
+	const gateway = "External traffic goes through Docker's `docker_gwbridge` network, which is configured separately. Use the driver option `one_interface`."
 	for _, o := range [][3]string{
-		{"bridge.name", "own0", "The links of an overlay network cannot be configured."},
-		{"bridge.inhibit_ipv4", "true", "The links of an overlay network cannot be configured."},
-		{"bridge.enable_icc", "false", "Use a [policy](../guides/policies.md)."},
-		{"bridge.host_binding_ipv4", "127.0.0.1", "Use `one_interface`, or give the address with each published port."},
-		{"container_iface_prefix", "lan", "Give each container an `interface_name`."},
+		{"bridge.name", "own0", "You cannot configure the host interfaces of an overlay network."},
+		{"bridge.inhibit_ipv4", "true", "You cannot configure the host interfaces of an overlay network."},
+		{"bridge.enable_icc", "false", "Use a [policy](../guides/policies.md) to restrict traffic between containers."},
+		{"bridge.host_binding_ipv4", "127.0.0.1", "Use the driver option `one_interface`, or specify the host address in each published port."},
+		{"container_iface_prefix", "lan", "Set `interface_name` for each container."},
 		{"bridge.enable_ip_masquerade", "false", gateway},
 		{"bridge.gateway_mode_ipv4", "routed", gateway},
 		{"bridge.gateway_mode_ipv6", "routed", gateway},
@@ -202,7 +202,7 @@ func networkTrials() []trial {
 		{rows: "docker network connect --gw-priority", with: "a bridge network too", since: 28, shows: "prints 0",
 			steps: here("docker network create --subnet 10.82.0.0/24 local >/dev/null", "start app --network local -p 8080:80", "docker network connect --gw-priority 1 net app",
 				"docker exec app ip route | grep -c 'default via 10.82' || true"),
-			differs: "^.prints", doctor: "gateway priority", note: "The priority orders names, but the bridge network keeps the default route. Use `one_interface`."},
+			differs: "^.prints", doctor: "gateway priority", note: "The priority sets the order in which networks are searched for a name. The default route stays on the bridge network. Use the driver option `one_interface`."},
 		{rows: "docker network connect --gw-priority", with: "one_interface", since: 28, shows: "prints 0",
 			steps: here("docker network create --subnet 10.82.0.0/24 local >/dev/null", "start app --network local", "create own <<|-o one_interface=true>>",
 				"docker network connect --gw-priority 1 own app", "docker exec app ip route | grep -c 'default via 10.82' || true")},
@@ -215,7 +215,7 @@ func networkTrials() []trial {
 		{rows: "docker network disconnect --force", steps: run("-p 8080:80", "docker network disconnect --force net app"), names: "app", shows: "app is running"},
 		{rows: "docker network connect", with: "a container that has left its last network", steps: run("-p 8080:80", "docker network disconnect net app", "docker network connect net app"), shows: "outside reaches port 8080/tcp: app"},
 		{rows: "docker network inspect --verbose, --format", steps: here(`docker network inspect --verbose --format '{{range .Containers}}{{println .Name}}{{end}}{{range .IPAM.Config}}{{.Subnet}}{{end}}' net`), shows: "prints near",
-			differs: `^-prints (far|10.81.0.0/24)|^\+prints 0.0.0.0/0`, note: "Docker shows neither [the subnet](docker.md#the-subnet-in-docker) nor other hosts' containers. Use `dnet network inspect`."},
+			differs: `^-prints (far|10.81.0.0/24)|^\+prints 0.0.0.0/0`, note: "Docker does not show [the subnet](docker.md#the-subnet-in-docker) or the containers on other hosts. Use `dnet network inspect`."},
 		{rows: "docker network ls --filter", steps: here("docker network ls --filter name=net --format '{{.Name}} {{.Scope}}'"), shows: "prints net local"},
 		{rows: "docker network rm", with: "a network in use", steps: run("", "docker network rm net"), shows: "fails"},
 		{rows: "docker network rm --force", steps: append([]step{{both, "create own; docker network rm --force own"}}, create("")...), shows: onOwn},

@@ -17,19 +17,19 @@ const pageText = `# Differences from Docker's bridge
 
 <!-- Written by: go test ./test/parity -run TestPage -update -->
 
-This page lists where an [overlay network](docker.md#dnet-managed-networks) does not behave like a bridge network of Docker 28.
-Earlier versions have [further limits](docker.md#before-docker-28). Docker 29 lists a container's exposed ports on an internal bridge network, but not on an internal overlay.
+This page lists the differences between an [overlay network](docker.md#dnet-managed-networks) and a bridge network on Docker 28.
+[More limits](docker.md#before-docker-28) apply to earlier versions. Docker 29 lists a container's exposed ports on an internal bridge network, but not on an internal overlay.
 
-[A test](../../test/parity/doc.go) has a row for each network key of a Compose file, each network flag of ` + "`docker run` and `docker network`" + `, and each Compose command
-that acts on containers. It runs each on a bridge and on an overlay across two hosts, and compares names, reachability, client addresses and published ports.
+[A test](../../test/parity/doc.go) covers each network key of a Compose file, each network flag of ` + "`docker run` and `docker network`" + `, and each Compose command
+that acts on containers. The test tries each of these settings on a bridge network and on an overlay network that spans two hosts. It then compares name resolution, reachability, client addresses and published ports.
 
-| Rows | Equal | Refused | Different |
+| Settings tested | Equal | Refused | Different |
 |---|---|---|---|
 | %d | %d | %d | %d |
 
 ## Refused
 
-The command fails with an error. The names of driver options begin with ` + "`com.docker.network.`" + `
+On an overlay network, these settings fail with an error. The table omits the prefix of Docker's driver options, which is ` + "`com.docker.network.`" + `
 
 | Setting | Why, and what to do |
 |---|---|
@@ -50,7 +50,7 @@ func lines(verdict string) (out string) {
 		}
 		note, setting := r.note, "`"+strings.ReplaceAll(r.rows, ", ", "`, `")+"`"
 		if r.doctor != "" {
-			note += " `dnet doctor` reports it."
+			note += " `dnet doctor` reports this case."
 		}
 		if strings.Contains(r.with, " ") {
 			setting += " with " + r.with
