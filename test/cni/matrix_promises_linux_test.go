@@ -13,25 +13,25 @@ import (
 
 // The titles of the promises that a runtime has a limit for.
 const (
-	rowQuiet          = "`doctor` reports no problem where there is none"
+	rowQuiet          = "`doctor` reports no problems on a healthy setup"
 	rowHostName       = "Its host name resolves"
-	rowListed         = "Its name is in `dnet ps`"
+	rowListed         = "`dnet ps` lists it by name"
 	rowPort           = "`-p` publishes a port"
-	rowWhyPort        = "`why` follows a port of `-p`"
-	rowKillSwitch     = "`doctor` finds a firewall that stops its DNS queries"
+	rowWhyPort        = "`why` traces connections to a port published with `-p`"
+	rowKillSwitch     = "`doctor` finds a firewall inside it that blocks its DNS queries"
 	rowServiceLabels  = "Labels declare a service and its health check"
 	rowPublishLabel   = "Labels publish a service"
-	rowLabelsReported = "Its labels work, or `doctor` says which do not"
-	rowImageRights    = "`doctor` finds labels that come from its image"
+	rowLabelsReported = "Its service labels take effect, or `doctor` reports those that do not"
+	rowImageRights    = "`doctor` reports when a policy ignores a label inherited from its image"
 	rowHealthcheck    = "While its `HEALTHCHECK` fails, it gets no new connections"
 	rowPause          = "While it is paused, it gets no new connections"
 	rowVIPName        = "The service's name resolves to the VIP"
-	rowReload         = "A reload signal changes nothing"
-	rowStop           = "From its stop signal on, ready backends get the new connections, and it keeps the open ones"
-	rowDisabledStop   = "After `dnet service disable`, its stop cuts no connection"
+	rowReload         = "After a reload signal, it keeps its open connections and still gets new ones"
+	rowStop           = "After a stop signal, it keeps its open connections, and new ones go to ready backends"
+	rowDisabledStop   = "After `dnet service disable`, stopping it does not break its open connections"
 	rowDisconnect     = "`network disconnect` resets its connections"
 	rowIngressLabels  = "A policy selects it by its labels"
-	rowSourceLabels   = "A policy admits it by its labels"
+	rowSourceLabels   = "A policy allows connections from it by its labels"
 	rowEgressLabels   = "An egress policy selects it by its labels"
 )
 
@@ -46,13 +46,13 @@ func scenes() []scene {
 			{"Its alias resolves", "", resolves("echo ALIAS")},
 			{rowHostName, "--hostname rabbit", resolves("echo rabbit")},
 			{"Its short ID resolves", "", resolves("short_id NAME")},
-			{"It resolves containers, services and outside names", "", resolvesOthers},
+			{"It resolves container names, service names and external names", "", resolvesOthers},
 			{rowListed, "", isListed},
 			{rowPort, "-p 8010:7 -p 8010:7/udp", publishesPort},
-			{"`why` follows its connections", "", whyArrives},
+			{"`why` traces its connections", "", whyArrives},
 			{rowWhyPort, "", whyArrivesAtPort},
 			{"`flows` shows its connections", "", flowsAreRecorded},
-			{"`doctor` finds an address that the source check drops", "", doctorFindsExtraAddress},
+			{"`doctor` finds an extra address on its interface whose packets the source check drops", "", doctorFindsExtraAddress},
 			{rowKillSwitch, "", doctorFindsKillSwitch},
 		}},
 		{container: "api", promises: []promise{
@@ -66,17 +66,17 @@ func scenes() []scene {
 			{rowHealthcheck, "--health-cmd 'cat /srv/app/healthy' --health-interval 1s --health-retries 1", followsRuntimeHealth},
 			{"While the service's `--check` fails, it gets no new connections", "", followsServiceCheck},
 			{rowPause, "", followsPause},
-			{"Its removal ends its connections", "", endsConnections("remove NAME")},
+			{"Removing it closes its connections", "", endsConnections("remove NAME")},
 		}},
 		{container: "cache", port: 8002, promises: []promise{
-			{"It is a backend, at the VIP and at each host's published port", "", isBackend},
+			{"As a backend, it gets connections through the VIP and through the published port on every host", "", isBackend},
 			{rowVIPName, "", resolvesToVIP},
-			{"`tasks.NAME` includes it", "", isInTasks},
+			{"The DNS answer for `tasks.NAME` includes its address", "", isInTasks},
 			{rowReload, "", survivesReload},
 		}},
 		{container: "worker", port: 8003, promises: []promise{
 			{rowStop, "", stopsGracefully("stop NAME")},
-			{"When it starts again, it is a backend again", "", returns},
+			{"After a restart, it becomes a backend again", "", returns},
 			{rowDisabledStop, "", stopsGracefully("dnet service disable --local NAME; stop NAME")},
 		}},
 		{container: "queue", port: 8004, promises: []promise{
@@ -84,11 +84,11 @@ func scenes() []scene {
 			{"`drain` waits for connections to the published port", "", drainWaits((*subject).toPort)},
 		}},
 		{container: "mail", port: 8005, promises: []promise{
-			{"`drain` resets the connections that outlast it", "", drainResets},
+			{"`drain` resets connections that are still open when the drain period ends", "", drainResets},
 			{rowDisconnect, "", endsConnections("disconnect NAME")},
 		}},
 		{container: "db", port: 8006, alone: true, promises: []promise{
-			{"`why` follows its service", "", whyArrivesAtService},
+			{"`why` traces connections to its service", "", whyArrivesAtService},
 			{"A policy selects it by `name=`", "", isGuarded("name=db")},
 			{rowIngressLabels, "--label role=db", isGuarded("role=db")},
 			{rowSourceLabels, "", isAdmitted},
@@ -97,9 +97,9 @@ func scenes() []scene {
 		{container: "builder", promises: []promise{
 			{"An egress policy selects it by `name=`", "", isConfined("name=builder")},
 			{rowEgressLabels, "--label role=build", isConfined("role=build")},
-			{"An egress policy allows a DNS name", "", reachesAllowedName},
+			{"An egress policy allows a destination by DNS name", "", reachesAllowedName},
 			{"`why` and `flows` name the egress policy that drops a connection", "", egressDropIsExplained},
-			{"`doctor` finds a link that egress policies miss", "", doctorFindsUnfilteredLink},
+			{"`doctor` finds an interface in it that bypasses egress policies", "", doctorFindsUnfilteredLink},
 		}},
 	}
 }
