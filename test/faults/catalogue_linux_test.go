@@ -112,13 +112,13 @@ func hostFaults() []fault {
 		do: on(1, "sysctl -q net.ipv4.ip_forward=0"), undo: inOrder(),
 		first: []finding{{1, "ip-forwarding", "IPv4 forwarding is disabled"}}, lost: []route{toService()}, command: whole,
 	}, {
-		name: "vpn-rule", cause: "A VPN's routing rule takes the tunnel's addresses",
+		name: "vpn-rule", cause: "A routing rule sends traffic for the tunnel's addresses into a VPN",
 		do: on(2, `ip link add vpn0 up type veth peer name vpn1; ip link set vpn1 up; ip address add fd7a::2/128 dev vpn0 nodad
 			ip -6 route add default dev vpn0 table 52; ip -6 rule add pref 5270 to fd48:abaf:7437::/48 lookup 52`),
 		undo:  on(2, "ip -6 rule del pref 5270; ip link delete vpn0"),
 		first: []finding{{2, "routing-rules", `by link "vpn0"`}, {1, "peer-faults", `by link "vpn0"`}}, lost: []route{toDB()}, command: whole,
 	}, {
-		name: "vpn-subnet", cause: "A VPN's routing rule takes the hosts' subnet",
+		name: "vpn-subnet", cause: "A routing rule sends traffic for the hosts' subnet into a VPN",
 		do: on(3, `ip link add vpn0 up type veth peer name vpn1; ip link set vpn1 up
 			ip route add 192.0.2.0/24 dev vpn0 table 52; ip rule add pref 5270 lookup 52`),
 		undo:  on(3, "ip rule del to 192.0.2.0/24 lookup main; ip rule del pref 5270; ip link delete vpn0"),
@@ -145,7 +145,7 @@ func providerFaults() []fault {
 		}
 	}
 	return []fault{port(2386), port(2387), port(2388), {
-		name: "all-tcp", cause: "A provider's firewall drops all of a host's TCP",
+		name: "all-tcp", cause: "A provider's firewall drops all TCP traffic to a host",
 		do: provider("ip daddr 192.0.2.3 ip protocol tcp drop"), undo: noProvider(),
 		first: []finding{{3, "peer-faults", "connections to TCP port 2386, 2387, 2388"}, {1, "peer-faults", `2388 of host "host3"`}},
 	}, {
@@ -174,7 +174,7 @@ func floatingFaults() []fault {
 		do: inOrder(provider("arp saddr ip 0.0.0.0 drop"), float("192.0.2.100")), undo: inOrder(sink, noProvider()),
 		first: []finding{{1, "floating-addresses", "floating address 192.0.2.100: on host"}},
 	}, {
-		name: "floating-command", cause: "The command of a routed floating address fails",
+		name: "floating-command", cause: "The command configured for a routed floating address fails",
 		do: inOrder(configure(`printf '%s\n' '[[dnet.floating]]' 'address = "203.0.113.10"' 'command = ["/bin/sh", "-c", "echo denied >&2; exit 7"]' >`+file),
 			float("203.0.113.10")),
 		undo:  inOrder(sink, configure("rm "+file)),
@@ -189,11 +189,11 @@ func outageFaults() []fault {
 		name: "stopped-daemon", cause: "A host's daemon is stopped", do: stopDaemon, undo: startDaemon,
 		first: []finding{{1, "peers", `the daemon of host "host3"`}},
 	}, {
-		name: "two-members", cause: "Two of three etcd members are off", do: powerOff(2, 3), undo: powerOn(2, 3),
+		name: "two-members", cause: "Two of three etcd members are powered off", do: powerOff(2, 3), undo: powerOn(2, 3),
 		first: []finding{{1, "quorum", `2 of 3 etcd members are unavailable: host "host`}}, alone: true, lost: []route{toDB(), toCache(), toService()},
 		told: []route{toDB().saying("is off"), toCache().saying("is off"), toService().saying("is off")},
 	}, {
-		name: "lost-member", cause: "A host is off or lost", do: powerOff(3),
+		name: "lost-member", cause: "A host is powered off or permanently lost", do: powerOff(3),
 		first: []finding{{1, "peers", `host "host3" answers no probes`}}, lost: []route{toCache()},
 		told: []route{toCache().saying("it is off")}, command: `dnet cluster rm .*`,
 	}}
@@ -233,7 +233,7 @@ func machineFaults() []fault {
 		},
 		undo: inOrder(powerOff(3), func(t *testing.T, s *site) { check(t, s.hosts[3].disk.Remount()) }, powerOn(3)),
 	}, {
-		name: "damaged-file", cause: "A file of the cluster membership is damaged",
+		name: "damaged-file", cause: "A cluster membership file is damaged",
 		do: damage("cluster/host.pem"), undo: inOrder(stopDaemon, startDaemon),
 		first: []finding{{3, "stored-data", "host.pem was damaged, and has been repaired"}},
 	}, {
@@ -274,7 +274,7 @@ func containerFaults() []fault {
 		undo:  on(1, "docker network rm tiny; for i in 1 2 3 4 5 6; do dnet endpoint rm filler$i || break; done; dnet network rm tiny"),
 		first: []finding{{1, "addresses", `10.9.0.0/29 of network "tiny" is full`}, {2, "addresses", `network "tiny" is full`}},
 	}, {
-		name: "no-backend", cause: "No container has a published service's name",
+		name: "no-backend", cause: "A service is published, but its name matches no container",
 		do: on(1, "dnet service create --publish 8082:80 wbe.shop"), undo: on(1, "dnet service rm wbe.shop"),
 		first: []finding{{1, "service-connections", `"wbe.shop" is published, but has no backends`}}, lost: []route{{to: "192.0.2.1:8082"}},
 	}, {
@@ -282,7 +282,7 @@ func containerFaults() []fault {
 		do: on(1, "dnet service update --check tcp:81 web.shop"), undo: on(1, "dnet service update --check tcp:80 web.shop"),
 		first: []finding{{1, "service-backends", "none of its 1 backends is ready"}}, lost: []route{toService()},
 	}, {
-		name: "wrong-port", cause: "A service forwards to a port at which nothing listens",
+		name: "wrong-port", cause: "A service forwards to a port on which nothing listens",
 		do: on(1, "dnet service update --publish 8080:81 web.shop"), undo: on(1, "dnet service update --publish 8080:80 web.shop"),
 		first: []finding{{1, "service-connections", "1 refused"}}, lost: []route{toService().saying("no process in it listens")},
 	}, {
@@ -295,15 +295,15 @@ func containerFaults() []fault {
 // dockerPathFaults are on the path to Docker's containers.
 func dockerPathFaults() []fault {
 	return []fault{{
-		name: "narrow-path", cause: "The path between two hosts drops long packets",
+		name: "narrow-path", cause: "The path between two hosts drops large packets",
 		do: provider("udp dport 4786-4787 meta length > 1300 drop"), undo: noProvider(),
 		first: []finding{{1, "other-hosts", "small packets reach the host at 192.0.2.2"}}, lost: []route{toCache().saying("will stall"), toDB()},
 	}, {
-		name: "published-port", cause: "A provider's firewall drops a published port",
+		name: "published-port", cause: "A provider's firewall drops traffic to a published port",
 		do: provider("ip daddr 192.0.2.1 tcp dport 8080 drop"), undo: noProvider(),
 		first: []finding{{1, "service-connections", "at 192.0.2.1:8080 failed: 0 refused"}}, lost: []route{toService()},
 	}, {
-		name: "ufw", cause: "ufw is enabled with only the cluster's ports open", // on the host's own copy of /etc; it must load no modules
+		name: "ufw", cause: "ufw allows only the cluster ports, and so drops VXLAN traffic on `wg-*`", // on the host's own copy of /etc; it must load no modules
 		do: on(2, `sed -Ei 's/^(IPT_MODULES|IPT_SYSCTL)=.*/\1=/' /etc/default/ufw
 			ufw logging off; ufw allow 2386:2388/tcp; ufw allow 4786:4787/udp; ufw deny 8080/tcp; ufw --force enable`),
 		first: []finding{{2, "cluster-ports", "VXLAN on interfaces wg-*"}, {1, "peer-faults", "VXLAN on interfaces wg-*"}},

@@ -53,7 +53,7 @@ func wayOutFaults() []fault {
 		do: inOrder(whySays(1, "client "+toOutside().to, ": leaves the host\n"), on(1, "nft flush ruleset")), undo: restartDocker,
 		first: []finding{{1, "outbound", "without NAT"}}, lost: []route{toOutside().saying("without NAT")},
 	}, {
-		name: "dead-name-server", cause: "The upstream name server is dead",
+		name: "dead-name-server", cause: "The upstream name server does not answer",
 		do: on(0, "nft 'table inet gone { chain in { type filter hook input priority 0; th dport 53 drop; }; }'"), undo: on(0, "nft delete table inet gone"),
 		first: []finding{{1, "resolv-conf", "192.0.2.254 does not answer"}}, lost: []route{{"client", "www.example.org:80", "192.0.2.254 does not answer"}},
 	}, {
@@ -65,7 +65,7 @@ func wayOutFaults() []fault {
 		first: []finding{{1, "outbound", "still forwards its DNS queries to 192.0.2.254"}}, command: `docker restart extra`,
 		told: []route{{"extra", "new.example.org:80", "docker restart extra"}},
 	}, {
-		name: "uplink-forwarding", cause: "Forwarding is off on the uplink alone",
+		name: "uplink-forwarding", cause: "IP forwarding is disabled on the uplink interface only",
 		do: on(1, "sysctl -q net.ipv4.conf.eth0.forwarding=0"), undo: inOrder(), command: whole,
 		first: []finding{{1, "ip-forwarding", `disabled on link "eth0"`}}, lost: []route{toOutside().saying(`on link "eth0"`), toService().saying(`on link "eth0"`)},
 	}, {
@@ -74,7 +74,7 @@ func wayOutFaults() []fault {
 		undo:  on(2, "ip address restore </run/saved"),
 		first: []finding{{2, "outbound", `"docker_gwbridge" is down or has lost its address`}}, lost: []route{toService().saying("has lost its address")},
 	}, {
-		name: "bridge-port", cause: "A network manager has taken a container's veth off `docker_gwbridge`",
+		name: "bridge-port", cause: "A network manager has detached a container's veth from `docker_gwbridge`",
 		do: on(2, `index=$(docker exec www busybox cat /sys/class/net/eth1/iflink)
 			ip link set "$(ip -o link | sed -n "s/^$index: \([^@]*\).*/\1/p")" nomaster`),
 		undo: inOrder(), command: `docker restart .*`,
@@ -84,7 +84,7 @@ func wayOutFaults() []fault {
 		name: "no-default-route", cause: "A host has no default route", do: on(1, "ip route delete default"), undo: on(1, defaultRoute),
 		first: []finding{{1, "outbound", "no default route"}}, lost: []route{toOutside().saying("no route")},
 	}, {
-		name: "dead-gateway", cause: "A host's gateway is wrong or off", do: on(1, "ip route replace default via 192.0.2.253"), undo: on(1, defaultRoute),
+		name: "dead-gateway", cause: "A host's default gateway is wrong or powered off", do: on(1, "ip route replace default via 192.0.2.253"), undo: on(1, defaultRoute),
 		first: []finding{{1, "outbound", "192.0.2.253 does not answer ARP"}}, lost: []route{toOutside().saying("does not answer ARP")},
 	}, {
 		name: "discarding-rule", cause: "A routing rule discards the containers' packets",
@@ -98,7 +98,7 @@ func nameAndPortFaults() []fault {
 	const run, server = "docker run -d --name extra ", " box busybox httpd -f -h /www"
 	remove := on(1, "docker rm --force extra")
 	return []fault{{
-		name: "docker-port", cause: "`docker run -p` names another port than the server's",
+		name: "docker-port", cause: "`docker run -p` publishes a container port on which the server does not listen",
 		do: inOrder(on(1, run+"--network shop -p 8081:80"+server+" -p 8000"), whySays(1, "host host:8081", "but nothing listens", "docker-proxy relays it")), undo: remove,
 		first: []finding{{1, "listeners", "port 80, on which nothing listens; it listens on 8000"}}, lost: []route{{"", "192.0.2.1:8081", "it listens on TCP port 8000"}},
 	}, {
@@ -107,11 +107,11 @@ func nameAndPortFaults() []fault {
 		undo: on(2, "dnet container rm --force ledger; dnet cluster wait; dnet network rm back"),
 		lost: []route{{"client", "ledger:80", `that name is on network "back"`}},
 	}, {
-		name: "own-resolv-conf", cause: "A container has its own `resolv.conf`",
+		name: "own-resolv-conf", cause: "A container mounts its own `resolv.conf`",
 		do: inOrder(on(1, run+"--network shop -v /etc/resolv.conf:/etc/resolv.conf:ro"+server), whySays(1, "extra 127.0.0.1:80", ": arrives\n")), undo: remove,
 		lost: []route{{"extra", "cache:80", "its own /etc/resolv.conf names the server 192.0.2.254"}},
 	}, {
-		name: "no-ipv6-backend", cause: "A published service has no backend with IPv6",
+		name: "no-ipv6-backend", cause: "No backend of a published service has an IPv6 address",
 		do: on(1, "ip address add 2001:db8::1/64 dev eth0 nodad"), undo: on(1, "ip address delete 2001:db8::1/64 dev eth0"),
 		notes: []finding{{1, "service-connections", "serves no IPv6 clients"}},
 	}}
@@ -128,7 +128,7 @@ func underlayFaults() []fault {
 		do: inOrder(provider("ip protocol udp numgen random mod 100 < 15 drop"), whySays(1, "client cache:80", "% packet loss")), undo: noProvider(),
 		first: []finding{{1, "other-hosts", "% packet loss"}},
 	}, {
-		name: "same-address", cause: "Another machine has a host's address",
+		name: "same-address", cause: "Another machine uses the same IP address as a host",
 		do: inOrder(func(t *testing.T, s *site) { s.hosts[0].Run(t, "READY="+s.hosts[0].Dir+"/ready; "+stranger) },
 			on(1, "ip neighbour replace 192.0.2.2 lladdr 02:00:00:00:00:99 dev eth0")), // it has won the race for this host's cache
 		undo:  inOrder(on(0, "ip link delete stranger"), on(1, "ip neighbour delete 192.0.2.2 dev eth0"), on(3, "ip neighbour flush dev eth0")),
@@ -139,18 +139,18 @@ func underlayFaults() []fault {
 		undo:  on(1, "iptables -F INPUT; iptables -F f2b-sshd; iptables -X f2b-sshd"),
 		first: []finding{{1, "cluster-ports", `from 192.0.2.2 in chain "f2b-sshd"`}}, lost: []route{toDB().saying(`chain "f2b-sshd"`)}, command: whole,
 	}, {
-		name: "blackhole", cause: "A route discards the packets for another host",
+		name: "blackhole", cause: "A blackhole route discards packets to another host",
 		do: on(1, "ip route add blackhole 192.0.2.2"), undo: on(1, "ip route delete blackhole 192.0.2.2"),
 		first: []finding{{1, "peers", "no route that leads to 192.0.2.2"}}, lost: []route{toDB().saying("no route that leads to 192.0.2.2")},
 	}, {
-		name: "refused-network", cause: "A host's route overlaps a network with `one_interface`",
+		name: "refused-network", cause: "A route on that host overlaps the subnet of a `one_interface` network",
 		do: inOrder(stopDaemon, on(3, "ip route add 10.77.0.0/16 via 192.0.2.254"),
 			on(1, "dnet network create --driver overlay --opt one_interface=true --subnet 10.77.1.0/24 flat"), startDaemon,
 			whySays(3, "outside host:8085", "does not serve their published ports: flat")),
 		undo:  inOrder(on(3, "ip route delete 10.77.0.0/16"), on(1, "dnet network rm flat")),
 		first: []finding{{1, "peer-faults", `"host3" cannot use these networks`}},
 	}, {
-		name: "same-mac", cause: "Two containers have one MAC address",
+		name: "same-mac", cause: "Two containers use the same MAC address",
 		do: inOrder(provider("ip daddr 192.0.2.3 ip protocol tcp drop"), // only hosts that do not know of each other allow it
 			on(1, "dnet run -d --network shop --name one --mac 02:00:00:00:01:01 -- busybox httpd -f"),
 			on(3, "dnet run -d --network shop --name two --mac 02:00:00:00:01:01 -- busybox httpd -f"),

@@ -40,7 +40,7 @@ func applicationFaults() []fault {
 		do:   remote("crashing", "--restart always", "busybox sh -c 'busybox sleep 1; exit 3'"),
 		told: []route{{"client", "crashing:80", "it exited with code 3 (restarts so far"}},
 	}, {
-		name: "killed", cause: "A server was killed, as for lack of memory", undo: noRemote("victim"),
+		name: "killed", cause: "A server was killed, for example because it ran out of memory", undo: noRemote("victim"),
 		do:   inOrder(remote("victim", "", httpd), whySays(1, "client victim:80", ": arrives\n"), on(2, "docker kill victim; dnet cluster wait")),
 		lost: []route{{"client", "victim:80", `container "victim" left network "shop" on host "host2"`}},
 		told: []route{{"client", "victim:80", "it exited with code 137"}},
@@ -59,12 +59,12 @@ func applicationFaults() []fault {
 		do:   inOrder(remote("loose", "", httpd), whySays(1, "client loose:80", ": arrives\n"), on(2, "docker network disconnect shop loose; dnet cluster wait")),
 		lost: []route{{"client", "loose:80", "connect it to the network again"}},
 	}, {
-		name: "own-firewall", cause: "A container's own firewall drops the port", undo: noRemote("walled"),
+		name: "own-firewall", cause: "A firewall inside the container drops traffic to the port", undo: noRemote("walled"),
 		do: inOrder(remote("walled", "", httpd), whySays(1, "client walled:80", ": arrives\n"),
 			on(2, "dnet exec walled -- nft 'table ip own { chain in { type filter hook input priority 0; tcp dport 80 drop; }; }'")),
 		lost: []route{{"client", "walled:80", `on host "host2", accept it there; see the rules: dnet exec walled`}},
 	}, {
-		name: "drained", cause: "A service's only backend was drained and forgotten",
+		name: "drained", cause: "A service's only backend was drained and never re-enabled",
 		do:    inOrder(on(1, "dnet service create api.shop; dnet cluster wait"), remote("idle", "--label dnet.service=api", httpd), on(2, "dnet service drain idle")),
 		undo:  inOrder(noRemote("idle"), on(1, "dnet service rm api.shop")),
 		first: []finding{{1, "service-backends", `"api.shop" takes no connections`}},
@@ -86,11 +86,11 @@ func applicationFaults() []fault {
 		name: "misspelt-name", cause: "A container's name is misspelt", do: inOrder(), undo: inOrder(),
 		lost: []route{{"client", "cahce:80", `did you mean "cache"?`}},
 	}, {
-		name: "two-projects", cause: "Two Compose projects have the same service on a shared network", undo: noRemote("a-pg-1 b-pg-1"),
+		name: "two-projects", cause: "Two Compose projects use the same service name on a shared network", undo: noRemote("a-pg-1 b-pg-1"),
 		do:   inOrder(remote("a-pg-1", project("a"), httpd), remote("b-pg-1", project("b"), httpd)),
 		told: []route{{"client", "pg:80", `the name "pg" belongs to project a`}, {"a-pg-1", "cache:80", `it runs on host "host2"`}},
 	}, {
-		name: "stale-address", cause: "A proxy has a moved container's old address", undo: noExtra(),
+		name: "stale-address", cause: "A proxy still uses the old address of a container that moved", undo: noExtra(),
 		do: inOrder(remote("extra", "", httpd), whySays(1, "client extra:80", ": arrives\n"), on(1, "echo "+address("extra")+" >/run/old"),
 			noRemote("extra"), extra("--network shop")),
 		told: []route{{"client", "$(cat /run/old):80", "that name now has the address"}, {"client", "extra:80", "it has also used"}},

@@ -18,17 +18,17 @@ func toExtra(words string) []route { return []route{{"", "192.0.2.1:8081", words
 func clientFaults() []fault {
 	const timeout = "dnet exec client -- sysctl -q net.netfilter.nf_conntrack_tcp_timeout_established="
 	return []fault{{
-		name: "localhost", cause: "A client uses `localhost` for another container", do: inOrder(), undo: inOrder(),
+		name: "localhost", cause: "A client connects to `localhost` to reach another container", do: inOrder(), undo: inOrder(),
 		lost: []route{{"client", "localhost:5432", "is the container itself"}},
 	}, {
-		name: "host-network", cause: "A client has `network_mode: host`", undo: noExtra(),
+		name: "host-network", cause: "A client runs with `network_mode: host`", undo: noExtra(),
 		do: inOrder(on(1, "docker run -d --name extra --network host --label com.docker.compose.service=agent box busybox sleep 600"),
 			on(1, `dnet why agent db:80 2>&1 | grep "is on none of dnet's networks"`)),
 	}, {
-		name: "host-port", cause: "A client uses the published port with a container's name", do: extra("--network shop -p 8081:80"), undo: noExtra(),
+		name: "host-port", cause: "A client connects to a container by name, but uses the published host port", do: extra("--network shop -p 8081:80"), undo: noExtra(),
 		lost: []route{{"client", "extra:8081", "it listens on TCP port 80"}},
 	}, {
-		name: "captured-subnet", cause: "A bridge of Docker's has the subnet of a real network",
+		name: "captured-subnet", cause: "A Docker bridge network uses the same subnet as an external network",
 		do: on(1, "docker network create --subnet 198.51.100.0/24 --gateway 198.51.100.254 other"), undo: on(1, "docker network rm other"),
 		lost: []route{toOutside().saying("198.51.100.0/24")},
 	}, {
@@ -39,13 +39,13 @@ func clientFaults() []fault {
 			extra("--network shop --dns 192.0.2.1")),
 		undo: inOrder(noExtra(), on(1, "nft delete table inet own")), lost: []route{{"extra", "www.example.org:80", `chain "in"`}},
 	}, {
-		name: "pinned-address", cause: "`--add-host` has a container's former address", do: extra("--network shop --add-host cache:10.64.0.99"), undo: noExtra(),
+		name: "pinned-address", cause: "`--add-host` maps the name to a container's old address", do: extra("--network shop --add-host cache:10.64.0.99"), undo: noExtra(),
 		lost: []route{{"extra", "cache:80", "its hosts file gives"}},
 	}, {
-		name: "proxy", cause: "`http_proxy` applies to a container's name", do: extra("--network shop -e http_proxy=http://" + testhost.Router + ":3128"), undo: noExtra(),
+		name: "proxy", cause: "`http_proxy` sends requests for a container's name to the proxy", do: extra("--network shop -e http_proxy=http://" + testhost.Router + ":3128"), undo: noExtra(),
 		told: []route{{"extra", "cache:80", "http_proxy"}},
 	}, {
-		name: "vpn-rule-inside", cause: "A VPN's routing rule in the container takes its packets", undo: noExtra(),
+		name: "vpn-rule-inside", cause: "A routing rule in the container sends its packets into the VPN", undo: noExtra(),
 		do: inOrder(extra("--network shop"), on(1, `dnet exec extra -- sh -ec 'ip link add vpn0 up type veth peer name vpn1; ip link set vpn1 up
 			ip route add default dev vpn0 table 51820; ip rule add not fwmark 51820 lookup 51820'`)),
 		lost: []route{{"extra", "cache:80", `leads into link "vpn0"`}},
@@ -58,7 +58,7 @@ func clientFaults() []fault {
 		name: "host-loopback", cause: "A server on the host listens only on 127.0.0.1", do: on(1, "busybox httpd -p 127.0.0.1:5432"), undo: inOrder(),
 		lost: []route{{"client", "192.0.2.1:5432", "bound only on 127.0.0.1:5432"}},
 	}, {
-		name: "idle-timeout", cause: "Conntrack forgets idle connections early",
+		name: "idle-timeout", cause: "Conntrack expires idle connections too early",
 		first: []finding{{1, "connections", `"client" forgets a TCP connection that is idle for 5s`}},
 		do:    on(1, timeout+"5 net.netfilter.nf_conntrack_tcp_loose=0"), undo: on(1, timeout+"432000 net.netfilter.nf_conntrack_tcp_loose=1"),
 		told: []route{{"client", "web:80", "idle for 5s"}},
@@ -75,7 +75,7 @@ func serverFaults() []fault {
 		name: "loopback-port", cause: "A port is published only on 127.0.0.1", do: extra("--network shop -p 127.0.0.1:8081:80"), undo: noExtra(),
 		lost: toExtra("publishes that port only on 127.0.0.1:8081"),
 	}, {
-		name: "vpn-replies", cause: "A VPN in the container takes the replies", undo: noExtra(), lost: toExtra(`"tun0"`),
+		name: "vpn-replies", cause: "Replies are routed into the container's VPN", undo: noExtra(), lost: toExtra(`"tun0"`),
 		do: inOrder(extra(published), on(1, `dnet exec extra -- sh -ec 'ip link add tun0 up type veth peer name tun1; ip link set tun1 up arp off
 			ip route add 0.0.0.0/1 dev tun0; ip route add 128.0.0.0/1 dev tun0'`)),
 	}, {
@@ -84,16 +84,16 @@ func serverFaults() []fault {
 		do:    inOrder(extra("--network shop -p 9000:9000"), on(1, "dnet exec extra -- timeout 120 socat UDP-LISTEN:9000 PIPE >/dev/null 2>&1 &")),
 		told:  []route{{"", "192.0.2.1:9000/udp", "only for tcp"}},
 	}, {
-		name: "shared-alias", cause: "An unrelated container has the same alias", undo: inOrder(noExtra(), on(2, "docker rm --force stray")),
+		name: "shared-alias", cause: "An unrelated container uses the same alias", undo: inOrder(noExtra(), on(2, "docker rm --force stray")),
 		do:   inOrder(extra("--network shop --network-alias app"), on(2, "docker run -d --name stray --network shop --network-alias app box busybox sleep 600; dnet cluster wait")),
 		told: []route{{"client", "app:80", `"stray"`}},
 	}, {
-		name: "old-dnat", cause: "An old DNAT rule precedes a published port", undo: inOrder(noExtra(), on(1, "nft delete table ip old")),
+		name: "old-dnat", cause: "An old DNAT rule redirects the traffic before it reaches the published port", undo: inOrder(noExtra(), on(1, "nft delete table ip old")),
 		first: []finding{{1, "published-ports", `"ip old" translates it first`}},
 		do:    inOrder(extra(published), on(1, "nft 'table ip old { chain pre { type nat hook prerouting priority -110; tcp dport 8081 dnat to 172.19.0.99:80; }; }'")),
 		lost:  toExtra(`chain "pre" of table "ip old" translates`),
 	}, {
-		name: "reverse-path", cause: "A strict `rp_filter` meets an asymmetric route",
+		name: "reverse-path", cause: "Strict `rp_filter` drops packets because the route is asymmetric",
 		do: on(1, `ip link add eth1 up type veth peer name far1; ip link set far1 up; ip route add 192.0.2.254 via 203.0.113.1 dev eth1 onlink
 			sysctl -q net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.eth0.rp_filter=1`),
 		undo: on(1, "ip link delete eth1; sysctl -q net.ipv4.conf.eth0.rp_filter=0"), lost: []route{toService().saying("rp_filter")},
