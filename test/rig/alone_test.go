@@ -52,10 +52,8 @@ func TestPortsStayOpenForASecondHost(t *testing.T) {
 func TestOnlyHostFollowsItsAddress(t *testing.T) {
 	rig.RunDaemons(t, 1, func(c *rig.Cluster) {
 		only := form(c)[0]
-		old := only.Address()
 		only.PowerOff()
 		only.SetAddress(netip.MustParseAddr("198.51.100.7"))
-		only.MoveMember(old)
 		only.Start()
 		wantWorking(c, "moved", only)
 
@@ -84,14 +82,12 @@ func TestOnlyHostReturnsToALateAddress(t *testing.T) {
 
 				only.PowerOff()
 				only.SetAddress(public)
-				only.MoveMember(private)
 				only.Start()
 				c.CreateNetwork("late", true)
 				c.Advance(time.Minute)
 				wantOpenPorts(c, "at the other address", only, 0, 0)
 
 				only.SetAddress(private)
-				only.MoveMember(public)
 				meanwhile(c, only)
 
 				invitation, err := only.Membership().Invite(c.T.Context(), 0, false)
@@ -122,13 +118,11 @@ func TestHostWithAFormerPeerKeepsItsAddress(t *testing.T) {
 func TestOnlyHostLosesItsAddressWhileRunning(t *testing.T) {
 	rig.RunDaemons(t, 1, func(c *rig.Cluster) {
 		only := form(c)[0]
-		old := only.Address()
 		only.SetAddress(netip.MustParseAddr("198.51.100.7"))
 
 		_, err := only.Membership().Invite(c.T.Context(), 0, false)
 		wantRefusal(c, "dnet cluster recover", err)
 
-		only.MoveMember(old)
 		_, err = only.Membership().Recover(c.T.Context())
 		must(c, err)
 		wantOpenPorts(c, "after the recovery", only, 3, time.Minute)

@@ -82,6 +82,9 @@ func (e *etcd) start(host *membership.Host, alone, restores bool) (id uint64) {
 		if len(e.members) == 0 {
 			e.add(peerURL, false)
 		}
+		if moved := e.find(host.MemberID); moved != nil && (alone || len(e.members) == 1) {
+			moved.PeerURLs = []string{peerURL} // as dnet-store does, before it serves clients
+		}
 		i := slices.IndexFunc(e.members, func(m *pb.Member) bool { return m.PeerURLs[0] == peerURL })
 		if i < 0 || (host.MemberID != 0 && host.MemberID != e.members[i].ID) {
 			return

@@ -35,7 +35,6 @@ func TestAllHostsBootAtNewAddresses(t *testing.T) {
 			if want := (membership.Moved{From: old, Member: true, OnlyMember: count < 3}); *moved != want {
 				c.T.Errorf("the first host reports %+v, want %+v", moved, want)
 			}
-			first.MoveMember(old)
 			_, err := first.Membership().Recover(c.T.Context())
 			must(c, err)
 			for _, h := range hosts[1:] {
