@@ -79,7 +79,7 @@ func TestMoveCompose(t *testing.T) {
 	stage(t, "broken image", func(t *testing.T) {
 		l := c.startLoad(t, ways)
 		for _, h := range c.hosts {
-			h.pull(t, "nginx", `CMD ["sleep", "1d"]`, "SIGKILL")
+			h.pullUnhealthyNginx(t)
 		}
 		if out, err := first.try("dnet compose up"); err == nil || !strings.Contains(out, "is unhealthy") || !strings.Contains(out, "changed: host1; unchanged: host2, host3") {
 			t.Errorf("the update does not stop at host1:\n%s", out)
@@ -119,6 +119,14 @@ func TestMoveCompose(t *testing.T) {
 			}
 		}
 	})
+}
+
+// pullUnhealthyNginx makes an image that listens, but fails its health check. A container that did not listen would count as
+// still starting, and would not be rolled back.
+func (h *host) pullUnhealthyNginx(t *testing.T) {
+	t.Helper()
+	h.write(t, "/images/nginx/etc/nginx/nginx.conf", []byte("daemon off; events {} http { access_log off; server { listen 80; return 503; } }"))
+	h.pull(t, "nginx", `CMD ["nginx"]`, "SIGQUIT", "EXPOSE 80")
 }
 
 // judgeLossless is like judge, but allows no refused connection, because dnet compose withdraws a backend before Docker
