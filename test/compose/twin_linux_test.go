@@ -93,7 +93,12 @@ func (s *site) differences(t *testing.T) {
 		laptop, meter := s.address(t, "laptop", "default"), s.address(t, "meter", "lab")
 		check(t, s.says("meter", "ip route replace "+laptop+" via "+s.address(t, "router", "lab"), ""))
 		check(t, s.says("laptop", "ip route replace "+meter+" via "+s.address(t, "router", "default"), ""))
-		differs(t, routerLimit, s.says("laptop", "timeout 3 wget -q -O - http://"+meter+"/", "meter"))
+		err := s.says("laptop", "timeout 3 wget -q -O - http://"+meter+"/", "meter")
+		if s.unchanged { // dnet compose turns the source check off for a service with NET_ADMIN
+			check(t, err)
+			return
+		}
+		differs(t, routerLimit, err)
 	})
 }
 
