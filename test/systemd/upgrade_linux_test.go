@@ -28,7 +28,7 @@ func TestUpgrade(t *testing.T) {
 	c := &upgrades{cluster: newCluster(t, "LIBNETWORK_PREVIOUS_DEB", "docker", "docker", "podman")}
 	publish := c.useRepository(t, "LIBNETWORK_PREVIOUS_DEB")
 	before := c.traces(t)
-	c.install(t)
+	c.installPrevious(t)
 	stage(t, "under load", func(t *testing.T) {
 		c.connectAll(t)
 		c.restrict(t)
@@ -44,6 +44,21 @@ func TestUpgrade(t *testing.T) {
 	})
 	stage(t, "power cut", c.bootTogether)
 	stage(t, "purge", func(t *testing.T) { c.purge(t, before) })
+}
+
+// installPrevious is install with the Compose file of the previous release's guide. That release takes the option
+// enable_ipv4 literally, and would give the network no IPv4 subnet.
+func (c *upgrades) installPrevious(t *testing.T) {
+	for _, heading := range []string{"Install", "Connect Docker", "Create the cluster"} {
+		c.follow(t, heading)
+	}
+
+	for _, step := range section(t, "Start the application") {
+		step.Text = strings.Replace(step.Text, `, com.docker.network.enable_ipv4: "false"`, "", 1)
+		for _, h := range c.hosts {
+			c.typeOn(t, h, step)
+		}
+	}
 }
 
 const repository = "http://" + testhost.Router + ":8000"
