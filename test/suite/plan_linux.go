@@ -150,7 +150,7 @@ func shortForm(tree testTree) form {
 	return form{guest: noGuest, reportRest: true, tiers: []tier{
 		{name: "unit", cached: true, jobs: 3, packages: append(whole("test/rig"), unit...)},
 		{name: "system", keep: true, waits: true, jobs: 5, budget: 380 * time.Second, packages: systemTests()},
-		{name: "kernel", keep: true, jobs: 5, budget: 430 * time.Second, packages: slices.Concat(kernelTests(), sourceTests(), kernel)},
+		{name: "kernel", keep: true, jobs: 7, budget: 430 * time.Second, packages: slices.Concat(kernelTests(), sourceTests(), kernel)},
 	}}
 }
 
