@@ -67,7 +67,7 @@ func TestRootlessPorts(t *testing.T) {
 	want("dnet run -p 80:80 -- true", "ip_unprivileged_port_start")
 	want("dnet run -p 7000:80/udp -- true", "already allocated")
 	want("dnet run -p 8090:80/sctp -- true", "only TCP and UDP")
-	want("dnet run --service web --publish-service 8091:80 -- true", "rootless")
+	want("dnet run --service web --publish-service 8091:80 -- true", "without root, services cannot be published")
 	if _, err := kerneltest.Ask(l.Host, "tcp", "127.0.0.1:7000", kerneltest.Limit); err != nil {
 		t.Errorf("the server at the machine's loopback: %v", err)
 	}
