@@ -2,6 +2,7 @@ package vms
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -24,6 +25,7 @@ const page = "../../docs/library/vms.md"
 func TestProgramOfTheManual(t *testing.T) {
 	kerneltest.NeedLong(t)
 	kerneltest.RequireRoot(t)
+	hideKVM(t)
 
 	source := filepath.Join(t.TempDir(), "main.go")
 	fixture.OK(t, os.WriteFile(source, []byte(fixture.Snippets(t, page, "go")[0]), 0o600))
@@ -58,6 +60,20 @@ func TestProgramOfTheManual(t *testing.T) {
 	if left := e.Containers(); len(left) > 0 {
 		t.Errorf("the program leaves %d containers", len(left))
 	}
+}
+
+// hideKVM covers /dev/kvm in the test's own mount namespace, so that QEMU emulates the CPU on every machine. Some virtual
+// machines offer a KVM under which a stock kernel does not boot.
+func hideKVM(t *testing.T) {
+	const device = "/dev/kvm"
+
+	err := syscall.Mount(os.DevNull, device, "", syscall.MS_BIND, "")
+	if errors.Is(err, syscall.ENOENT) {
+		return
+	}
+
+	fixture.OK(t, err)
+	t.Cleanup(func() { fixture.OK(t, syscall.Unmount(device, syscall.MNT_DETACH)) })
 }
 
 // fetch requests a page from a namespace, and returns nil if that fails.
