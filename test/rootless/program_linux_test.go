@@ -86,6 +86,19 @@ func findHostNamespace(t *testing.T) string {
 	return fixture.Must[[]string](t)(filepath.Glob(defaultDataDir() + "/run/host-*"))[0]
 }
 
+// countTapPackets returns how many packets pasta has read from its tap, and how many the kernel has dropped there.
+func countTapPackets(t *testing.T) (read, dropped int) {
+	var links [1]struct {
+		Stats64 struct {
+			TX struct{ Packets, Dropped int }
+		}
+	}
+	out := fixture.Run(t, findHostNamespace(t), "ip", "-json", "-statistics", "link", "show", kerneltest.LanLink)
+	fixture.OK(t, json.Unmarshal([]byte(out), &links))
+
+	return links[0].Stats64.TX.Packets, links[0].Stats64.TX.Dropped
+}
+
 // A busy machine keeps pasta waiting for a CPU, and an upload's packets queue up at its tap meanwhile. The test sends as
 // many datagrams as four full send buffers hold, because the size of a TCP burst varies.
 func TestNoPacketIsLostWhilePastaWaits(t *testing.T) {
@@ -94,6 +107,9 @@ func TestNoPacketIsLostWhilePastaWaits(t *testing.T) {
 		e, n := open(t)
 		c := add(t, e, "job", engine.WithNetwork(n))
 		wantAnswer(t, c.DialContext, "udp", remoteServer, fromMachine) // this resolves the neighbors
+
+		// The kernel can drop a packet of its own while the tap is set up.
+		readBefore, droppedBefore := countTapPackets(t)
 
 		pasta := findPasta(t)
 		fixture.OK(t, syscall.Kill(pasta, syscall.SIGSTOP))
@@ -104,19 +120,13 @@ func TestNoPacketIsLostWhilePastaWaits(t *testing.T) {
 		}
 		fixture.OK(t, syscall.Kill(pasta, syscall.SIGCONT))
 
-		var links [1]struct {
-			Stats64 struct {
-				TX struct{ Packets, Dropped int }
-			}
-		}
 		kerneltest.Await(t, "pasta to empty the queue", func() bool {
-			out := fixture.Run(t, findHostNamespace(t), "ip", "-json", "-statistics", "link", "show", kerneltest.LanLink)
-			fixture.OK(t, json.Unmarshal([]byte(out), &links))
-			return links[0].Stats64.TX.Packets+links[0].Stats64.TX.Dropped >= burst
+			read, dropped := countTapPackets(t)
+			if dropped > droppedBefore {
+				t.Fatalf("the tap has dropped %d of %d packets", dropped-droppedBefore, burst)
+			}
+			return read-readBefore >= burst
 		})
-		if dropped := links[0].Stats64.TX.Dropped; dropped > 0 {
-			t.Errorf("the tap has dropped %d of %d packets", dropped, burst)
-		}
 	})
 }
 
