@@ -137,24 +137,26 @@ func TestSwapped(t *testing.T) {
 			}
 		}
 	}()
-	opened := 0
-	for range 20_000 {
-		file, err := folder.Open("hosts", os.O_RDWR)
-		if err != nil {
-			continue
+
+	// On a busy machine, all opens of a round can fall into one step of the container.
+	kerneltest.Await(t, "an open to find the file", func() (found bool) {
+		for range 20_000 {
+			file, err := folder.Open("hosts", os.O_RDWR)
+			if err != nil {
+				continue
+			}
+			found = true
+			text, err := io.ReadAll(file)
+			if err := errors.Join(err, file.Close()); err != nil || string(text) == secret {
+				t.Fatalf("got %q, error %v", text, err)
+			}
 		}
-		opened++
-		text, err := io.ReadAll(file)
-		if err := errors.Join(err, file.Close()); err != nil || string(text) == secret {
-			t.Fatalf("got %q, error %v", text, err)
-		}
-	}
+		return found
+	})
+
 	close(stop)
 	if err := <-done; err != nil {
 		t.Fatal(err)
-	}
-	if opened == 0 {
-		t.Error("the file was never there")
 	}
 }
 
