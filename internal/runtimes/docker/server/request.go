@@ -19,10 +19,6 @@ import (
 // method is the handler of one plugin method. It takes the request body and returns the reply.
 type method func(ctx context.Context, body []byte) (any, error)
 
-// errRepeated answers a request that lacks its body. If a plugin's connection breaks during a request, Docker repeats the
-// request, but has already consumed the body.
-var errRepeated = invalid("the request is empty: Docker repeats a request that way if the dnet daemon has restarted during it; run the command again")
-
 // answer adapts a typed handler to a method that decodes the JSON request.
 func answer[Request, Reply any](do func(context.Context, *Request) (Reply, error)) method {
 	return func(ctx context.Context, body []byte) (any, error) {
