@@ -1,8 +1,12 @@
 package dnet
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
+	"io"
+	"net"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -169,6 +173,81 @@ func TestLastBackendResetsItsConnections(t *testing.T) {
 		back.dnet("network", "disconnect", "app", "last")
 		all.wantReset("last")
 	})
+}
+
+// The first host tracks an aborted connection for 10 s more, with the backend's host in its mark.
+func TestPortOfAbortedConnectionLeadsToNextBackend(t *testing.T) {
+	eachGuard(t, func(t *testing.T, guarded bool) {
+		front, back, routes := resetLab(t, guarded)
+		front.dnet("service", "create", "--publish", "8080-8081:80-81", "web.app")
+		back.connect("app", "old", "--service", "web")
+		abortConnections(t, back.dnet("sandbox", "key", "old"))
+		front.echoBackend("next")
+		front.dnet("service", "disable", "next")
+
+		byFront, _ := routes()
+		byFront = slices.DeleteFunc(byFront, func(r route) bool { return strings.HasPrefix(r.address, "127.") }) // the proxy chooses the port
+		for i, r := range byFront {
+			front.await(fmt.Sprint(r.client, " is reset at ", r.address), func() error {
+				if _, err := r.greetFrom(40000 + i); !errors.Is(err, syscall.ECONNRESET) {
+					return fmt.Errorf("want a reset: %w", err)
+				}
+				return nil
+			}, front.daemon.log)
+		}
+
+		front.dnet("service", "enable", "next")
+		back.dnet("network", "disconnect", "app", "old")
+		front.settle()
+
+		for i, r := range byFront {
+			if name, err := r.greetFrom(40000 + i); name != "next\n" {
+				t.Errorf("%s to %s: got %q and %v, want the next backend", r.client, r.address, name, err)
+			}
+		}
+	})
+}
+
+// abortConnections answers the first data of each connection to port 80 with an RST.
+func abortConnections(t *testing.T, namespace string) {
+	t.Helper()
+
+	var listener *net.TCPListener
+	err := kerneltest.Do(namespace, func() (err error) {
+		listener, err = net.ListenTCP("tcp", &net.TCPAddr{Port: 80})
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = listener.Close() })
+
+	go func() {
+		for conn, err := listener.AcceptTCP(); err == nil; conn, err = listener.AcceptTCP() {
+			_, _ = conn.Read(make([]byte, 1))
+			_ = errors.Join(conn.SetLinger(0), conn.Close()) // the client checks the result
+		}
+	}()
+}
+
+// greetFrom sends a line from a fixed port, and returns the first line of the answer.
+func (r route) greetFrom(port int) (answer string, _ error) {
+	err := kerneltest.Do(r.namespace, func() error {
+		dialer := net.Dialer{LocalAddr: &net.TCPAddr{Port: port}, Timeout: 3 * time.Second}
+		conn, err := dialer.Dial("tcp", r.address)
+		if err != nil {
+			return err
+		}
+		defer conn.Close() //nolint:errcheck // the answer has been read
+
+		_, err = io.WriteString(conn, "?\n")
+		if err = errors.Join(err, conn.SetDeadline(time.Now().Add(kerneltest.Limit))); err == nil {
+			answer, err = bufio.NewReader(conn).ReadString('\n')
+		}
+		return err
+	})
+
+	return answer, err
 }
 
 func TestLostHostResetsItsConnections(t *testing.T) {

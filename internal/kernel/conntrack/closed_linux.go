@@ -17,9 +17,14 @@ import (
 // between an entry's lookup and its deletion short.
 const closedBatchSize = 16
 
-// isReplaceable reports whether the entry is for a closed TCP connection, so that a SYN from the same port would replace it.
+// isReplaceable reports whether the entry is for a closed TCP connection, so that a SYN from the same port may replace it.
 func (e *entry) isReplaceable() bool {
 	return netstate.Protocol(e.original.protocol) == netstate.TCP && e.state > tcpLast
+}
+
+// isAborted reports whether the entry is for a TCP connection that has ended with an RST.
+func (e *entry) isAborted() bool {
+	return netstate.Protocol(e.original.protocol) == netstate.TCP && e.state == tcpClose
 }
 
 // deleteClosed looks entries up again, and deletes those that the job still matches. An entry may have been replaced since

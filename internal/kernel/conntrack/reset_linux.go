@@ -48,6 +48,9 @@ type Selector func(*Tracked) bool
 // handshake is unfinished, Reset just deletes the entry, so that the next SYN goes through DNAT again. If the server
 // answers after the selector has seen the connection as unanswered, Reset asks the selector again.
 //
+// Reset also deletes the selected entries of aborted connections. After an RST from the server, the kernel keeps the entry
+// for 10 s, and applies its DNAT and mark to a new connection from the same port.
+//
 // The "own" parameter lists the namespace's addresses. Only connections of their IP families are considered.
 func (c *Conn) Reset(ctx context.Context, own []netip.Addr, selected Selector) error {
 	const op = "conntrack: reset connections"
@@ -78,20 +81,22 @@ func (c *Conn) Reset(ctx context.Context, own []netip.Addr, selected Selector) e
 // by tuple and zone. A later attempt resets those connections without asking the selector, because an entry that the
 // kernel has created meanwhile may lack the DNAT and the mark by which they were selected.
 func (c *Conn) resetFamily(ctx context.Context, own []netip.Addr, selected Selector, marks map[string]uint32) error {
-	var replacements, deletions [][]byte
+	var replacements, deletions, aborted [][]byte
 	var handshakes []handshake
-	restart := func() { replacements, deletions, handshakes = nil, nil, nil }
+	restart := func() { replacements, deletions, aborted, handshakes = nil, nil, nil, nil }
 	ipv6 := own[0].Is6()
-	err := c.read(ctx, filter{ipv6: ipv6, original: tuple{protocol: uint8(netstate.TCP)}}, restart, func(e *entry) {
+	onlyTCP := filter{ipv6: ipv6, original: tuple{protocol: uint8(netstate.TCP)}}
+	err := c.read(ctx, onlyTCP, restart, func(e *entry) {
+		if e.isAborted() && selected(new(e.describe())) {
+			aborted = append(aborted, requestFor(messageGet, e, ipv6))
+		}
 		if netstate.Protocol(e.original.protocol) != netstate.TCP || !e.open() {
 			return
 		}
+
 		key := string(e.name.original) + string(e.name.zone)
 		if _, known := marks[key]; !known {
-			t := Tracked{From: e.original.source, To: e.original.destination, Mark: e.mark, Unanswered: !e.replied}
-			if e.translated {
-				t.Backend = e.reply.source.Addr()
-			}
+			t := e.describe()
 			if !selected(&t) {
 				return
 			}
@@ -123,10 +128,25 @@ func (c *Conn) resetFamily(ctx context.Context, own []netip.Addr, selected Selec
 			return err
 		}
 	}
+
+	if _, err := c.deleteClosed(ctx, job{rough: onlyTCP, match: (*entry).isAborted}, aborted); err != nil {
+		return err
+	}
+
 	if refused == nil && anyAnswered {
 		return errAnswered
 	}
 	return refused
+}
+
+// describe returns an entry as a [Selector] sees it.
+func (e *entry) describe() Tracked {
+	t := Tracked{From: e.original.source, To: e.original.destination, Mark: e.mark, Unanswered: !e.replied}
+	if e.translated {
+		t.Backend = e.reply.source.Addr()
+	}
+
+	return t
 }
 
 // resetting returns the request that creates a replacement for the conntrack entry e. The replacement DNATs to port 0

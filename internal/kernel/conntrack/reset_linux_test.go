@@ -101,3 +101,40 @@ func TestResetLetsANewConnectionReuseThePort(t *testing.T) {
 		check(t, errors.Join(conn.SetLinger(0), conn.Close()))
 	})
 }
+
+// The kernel replaces a closed connection's entry at the next SYN, unless the server has aborted that connection.
+func TestResetLetsANewConnectionReuseThePortOfAnAbortedOne(t *testing.T) {
+	w := newWorld(t)
+
+	for _, address := range []string{kerneltest.HostIPv4, kerneltest.HostIPv6} {
+		t.Run(address, func(t *testing.T) {
+			var listener net.Listener
+			check(t, kerneltest.Do(w.containers["1"], func() (err error) {
+				listener, err = net.Listen("tcp", ":80")
+				return err
+			}))
+
+			host := netip.MustParseAddr(address)
+			w.publish("tcp dport 5300 dnat ip to 172.18.1.2:80", "tcp dport 5300 dnat ip6 to [fd00:1::2]:80")
+			old, err := w.dialFromFixedPort(host)
+			check(t, err)
+
+			served, err := listener.Accept()
+			check(t, errors.Join(err, listener.Close()))
+			check(t, errors.Join(served.(*net.TCPConn).SetLinger(0), served.Close(), old.SetDeadline(time.Now().Add(kerneltest.Limit))))
+			if _, err := old.Read(make([]byte, 1)); !errors.Is(err, unix.ECONNRESET) {
+				t.Fatalf("got %v, want a reset", err)
+			}
+			check(t, old.Close())
+
+			w.publish("tcp dport 5300 dnat ip to 172.18.2.2:53", "tcp dport 5300 dnat ip6 to [fd00:2::2]:53")
+			check(t, w.conn.Reset(t.Context(), []netip.Addr{host}, translated))
+
+			conn, err := w.dialFromFixedPort(host)
+			if err != nil {
+				t.Fatalf("%v\n%s", err, w.list())
+			}
+			check(t, errors.Join(conn.SetLinger(0), conn.Close()))
+		})
+	}
+}
