@@ -72,6 +72,13 @@ func (l packetLog) Flush(ctx context.Context) error {
 	return nil
 }
 
+// RememberPort implements sys.PacketLog.
+func (l packetLog) RememberPort(name string) {
+	if reader := l.logReader.Load(); reader != nil {
+		reader.RememberPort(name)
+	}
+}
+
 // Counters implements sys.PacketLog. It reads the policies' packet counters from nftables.
 func (l packetLog) Counters(ctx context.Context) (netstate.VerdictCounters, error) {
 	tables, err := l.tables(ctx)

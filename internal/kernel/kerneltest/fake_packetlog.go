@@ -23,3 +23,5 @@ func (fakePacketLog) Counters(context.Context) (netstate.VerdictCounters, error)
 func (fakePacketLog) CanTrace(context.Context) error { return nil }
 
 func (fakePacketLog) Flush(context.Context) error { return nil }
+
+func (fakePacketLog) RememberPort(string) {}

@@ -38,15 +38,12 @@ const (
 	batchBytes, batchTime = 16 << 10, 1
 	// longestBatch is batchTime, and the two ticks by which the timer can be late on a kernel with 100 Hz.
 	longestBatch = (batchTime + 2) * 10 * time.Millisecond
-	// maxNames is the maximum number of bridge port names that a Reader caches.
-	maxNames = 1 << 13
 )
 
 // Reader reads the packets of an nflog group. A group can have only one reader.
 type Reader struct {
-	conn *netlink.Conn
-	// names caches the names of bridge ports by index. The kernel does not reuse an index.
-	names map[uint32]string
+	conn  *netlink.Conn
+	names names
 	// next is the sequence number that the next packet has if none is lost.
 	next uint32
 
@@ -83,7 +80,7 @@ func Open(group uint16) (*Reader, error) {
 	if err != nil {
 		return nil, errno.Wrap(op, errors.Join(err, conn.Close()))
 	}
-	return &Reader{conn: conn, names: make(map[uint32]string), closed: make(chan struct{})}, nil
+	return &Reader{conn: conn, closed: make(chan struct{})}, nil
 }
 
 // Close closes the socket, which interrupts Read.
@@ -167,27 +164,4 @@ func (r *Reader) decode(attributes []byte) (p netstate.LoggedPacket, sequence ui
 		}
 	}
 	return p, sequence, valid
-}
-
-// name returns a link's name, or "" if the link was deleted before its first packet was read.
-func (r *Reader) name(index uint32) string {
-	name, known := r.names[index]
-	if known {
-		return name
-	}
-	raw, err := r.conn.SyscallConn()
-	request, requestErr := unix.NewIfreq("")
-	if err != nil || requestErr != nil {
-		return ""
-	}
-	request.SetUint32(index)
-	// Use our own socket for the ioctl: the kernel looks up the index in the socket's network namespace.
-	if raw.Control(func(fd uintptr) { err = unix.IoctlIfreq(int(fd), unix.SIOCGIFNAME, request) }) == nil && err == nil {
-		name = request.Name()
-	}
-	if len(r.names) >= maxNames {
-		clear(r.names)
-	}
-	r.names[index] = name
-	return name
 }

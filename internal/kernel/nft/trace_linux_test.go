@@ -53,3 +53,27 @@ func TestTraceOfOtherPorts(t *testing.T) {
 		t.Errorf("logged are %q, want %q", got, want)
 	}
 }
+
+func TestLogNamesADeletedPort(t *testing.T) {
+	b := newBridged(t, 1)
+	kerneltest.Serve(t, b.namespace, "host", 80)
+	var reader *nflog.Reader
+	b.ok(kerneltest.Do(b.namespace, func() (err error) {
+		reader, err = nflog.Open(nft.Options{Table: "libnetwork-test"}.LogGroup())
+		return err
+	}))
+	defer reader.Close() //nolint:errcheck // nothing to lose
+	defer time.AfterFunc(kerneltest.Limit, func() { _ = reader.Close() }).Stop()
+
+	b.apply(changes(netstate.Add, "sandbox/1", parse(t, "trace veth1")...))
+	reader.RememberPort("veth1")
+	_, err := kerneltest.Ask(b.containers[0], "tcp", "10.0.0.254:80", kerneltest.Limit)
+	b.ok(err)
+	b.run("ip", "link", "delete", "veth1")
+
+	packets, _, err := reader.Read()
+	b.ok(err)
+	if len(packets) == 0 || packets[0].In != "veth1" {
+		t.Errorf("logged are %+v, want a packet from veth1", packets)
+	}
+}

@@ -62,3 +62,5 @@ func (packetLog) Counters(context.Context) (none netstate.VerdictCounters, _ err
 func (packetLog) CanTrace(context.Context) error { return noFlows() }
 
 func (packetLog) Flush(context.Context) error { return noFlows() }
+
+func (packetLog) RememberPort(string) {}

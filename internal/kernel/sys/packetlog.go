@@ -18,6 +18,9 @@ type PacketLog interface {
 	// Flush waits until the reader has delivered the packets that were logged before the call. Without a reader, it returns
 	// at once.
 	Flush(ctx context.Context) error
+	// RememberPort makes the current reader name a bridge port also in the packets that it delivers after the port's
+	// deletion. Without a reader or such a port, it does nothing.
+	RememberPort(name string)
 	// Counters returns the rules' packet counters, whether or not Read is active.
 	Counters(ctx context.Context) (netstate.VerdictCounters, error)
 	// CanTrace returns nil if the kernel can log new connections for a [netstate.Trace], and otherwise an error that
