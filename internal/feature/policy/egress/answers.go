@@ -95,7 +95,7 @@ func (c gate) observe(r *rules, a resolver.Answer) {
 	for _, record := range a.Records {
 		if record.Address.IsValid() {
 			lookup.Addresses = append(lookup.Addresses, record.Address)
-			if c.f.isHost(record.Address) {
+			if c.f.IsHost(record.Address) {
 				lookup.Host = append(lookup.Host, record.Address)
 			}
 		}
@@ -199,7 +199,7 @@ func (c *container) renewed(r *rules, fresh map[netip.Addr]holders) (next map[ne
 // metadata service or another container.
 func (f *Feature) opens(m *moment, address netip.Addr) bool {
 	address, public := cnm.PublicAddress(address)
-	return public && !slices.ContainsFunc(m.subnets(), func(p netip.Prefix) bool { return p.Contains(address) }) && !f.isHost(address)
+	return public && !slices.ContainsFunc(m.subnets(), func(p netip.Prefix) bool { return p.Contains(address) }) && !f.IsHost(address)
 }
 
 // hostAddresses caches the addresses of the host.
@@ -209,10 +209,10 @@ type hostAddresses struct {
 	all  map[netip.Addr]bool
 }
 
-// isHost reports whether the address belongs to the host, using a cache that is at most one second old. Enforcement
-// does not depend on isHost, because the firewall never lets a DNS answer allow a host address. isHost only makes
+// IsHost reports whether the address belongs to the host, using a cache that is at most one second old. Enforcement
+// does not depend on IsHost, because the firewall never lets a DNS answer allow a host address. IsHost only makes
 // recorded flows and diagnostics agree with the firewall.
-func (f *Feature) isHost(address netip.Addr) bool {
+func (f *Feature) IsHost(address netip.Addr) bool {
 	h := &f.host
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -1,6 +1,7 @@
 package egress
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -16,10 +17,43 @@ const dnsPort = 53
 // Judge returns the firewall's current verdict on a new connection from a container. Use port zero for ICMP.
 func (f *Feature) Judge(sandboxID string, protocol netstate.Protocol, to netip.AddrPort) cnm.EgressVerdict {
 	c := f.container(sandboxID)
-	if c == nil || !c.rules().Selected() {
+	if c == nil {
 		return cnm.EgressVerdict{Allowed: true}
 	}
-	r, v := c.rules(), f.Core.View()
+	return c.judge(c.rules(), protocol, to)
+}
+
+// Snapshot is a copy of a container's egress rules and of the addresses that DNS answers have allowed for it. It outlasts the
+// container.
+type Snapshot struct {
+	container *container
+	rules     *rules
+}
+
+// Snapshot returns a sandbox's current state, or nil if the sandbox does not exist.
+func (f *Feature) Snapshot(sandboxID string) *Snapshot {
+	c := f.container(sandboxID)
+	if c == nil {
+		return nil
+	}
+	r := c.rules()
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return &Snapshot{&container{f: f, id: sandboxID, grants: maps.Clone(c.grants)}, r}
+}
+
+// Judge is like [Feature.Judge], but uses the snapshot's rules.
+func (s *Snapshot) Judge(protocol netstate.Protocol, to netip.AddrPort) cnm.EgressVerdict {
+	return s.container.judge(s.rules, protocol, to)
+}
+
+func (c *container) judge(r *rules, protocol netstate.Protocol, to netip.AddrPort) cnm.EgressVerdict {
+	if !r.Selected() {
+		return cnm.EgressVerdict{Allowed: true}
+	}
+
+	f, v := c.f, c.f.Core.View()
 	out := cnm.EgressVerdict{Confinement: r.Confinement, Allowed: true}
 	owners := sync.OnceValue(func() [][]peer { return peersAt(v, to.Addr()) })
 
@@ -32,7 +66,7 @@ func (f *Feature) Judge(sandboxID string, protocol netstate.Protocol, to netip.A
 	}
 	out.Allowed = to == netip.AddrPortFrom(f.DNS, dnsPort) && protocol != netstate.SCTP
 	out.Unlisted = !out.Allowed && !isListed
-	out.Refused = !out.Passes() && protocol == netstate.TCP && !r.waits(v, sandboxID, to.Addr(), owners())
+	out.Refused = !out.Passes() && protocol == netstate.TCP && !r.waits(v, c.id, to.Addr(), owners())
 	return out
 }
 
@@ -100,7 +134,7 @@ func (c *container) grantedBy(r *rules, protocol netstate.Protocol, to netip.Add
 	for _, h := range g.holders {
 		by := r.byName(h.name, to.Addr(), uint8(protocol), to.Port())
 		switch {
-		case by == "" || r.until(h).IsZero() || c.f.isHost(to.Addr()):
+		case by == "" || r.until(h).IsZero() || c.f.IsHost(to.Addr()):
 		case protocol != netstate.TCP || covers(r.uncheckedPorts(h.name, to.Addr()), protocol, to.Port()):
 			return h.name, by, false
 		case name == "":

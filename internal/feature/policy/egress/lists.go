@@ -209,5 +209,5 @@ func (p port) listing(c cnm.Confinement) (out []netstate.Intent) {
 // isInternet reports whether the destination "all" of the container's allow-list covers an address.
 func (f *Feature) isInternet(c cnm.Confinement, address netip.Addr) bool {
 	isNeighbour := slices.ContainsFunc(publicSubnets(c.Networks), func(p netip.Prefix) bool { return p.Contains(address) })
-	return netstate.IsInternet(address) && !isNeighbour && !f.isHost(address)
+	return netstate.IsInternet(address) && !isNeighbour && !f.IsHost(address)
 }

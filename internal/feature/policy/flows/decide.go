@@ -14,9 +14,11 @@ import (
 // further along its path that give the final verdict.
 func (f *Feature) reportedLater(s sighting) bool {
 	// A routed packet that is not TCP gets its final egress verdict from the IP-layer rules, which run after the bridge
-	// rules. The verdict is made there because conntrack can recognize replies at the IP layer.
-	if s.routed && s.Protocol != netstate.TCP && len(f.egress(s.at.Container, Dropped))+len(f.egress(s.at.Container, Audited)) > 0 {
-		if verdict := f.judge(s.at.sandboxID, s); !verdict.Allowed || !verdict.Selected() {
+	// rules. The verdict is made there because conntrack can recognize replies at the IP layer. So does any packet to
+	// the host, because only those rules know the host's addresses.
+	isRestricted := func() bool { return len(f.egress(s.at.Container, Dropped))+len(f.egress(s.at.Container, Audited)) > 0 }
+	if s.routed && isRestricted() && (s.Protocol != netstate.TCP || f.Egress.IsHost(s.To.Address)) {
+		if verdict := f.judge(s.at.resident, s); !verdict.Allowed || !verdict.Selected() {
 			return true
 		}
 	}
@@ -27,8 +29,31 @@ func (f *Feature) reportedLater(s sighting) bool {
 	return len(selecting) > 0 && len(allowing) == 0
 }
 
-func (f *Feature) judge(sandboxID string, s sighting) cnm.EgressVerdict {
-	return f.Egress.Judge(sandboxID, s.Protocol, netip.AddrPortFrom(s.To.Address, s.Port))
+// judge returns the egress verdict on a container's packet. For a deleted container, it uses the last rules.
+func (f *Feature) judge(sender *resident, s sighting) cnm.EgressVerdict {
+	to := netip.AddrPortFrom(s.To.Address, s.Port)
+	verdict := f.Egress.Judge(sender.sandboxID, s.Protocol, to) // first, because the sandbox may be deleted meanwhile
+	if sender.lastRules != nil && f.Core.View().Sandbox(sender.sandboxID) == nil {
+		return sender.lastRules.Judge(s.Protocol, to)
+	}
+	return verdict
+}
+
+// keepLastRules keeps the egress rules of the traced sandboxes that a change deletes. The kernel may deliver their last
+// packets after the deletion.
+func (f *Feature) keepLastRules(v *cnm.View, c *cnm.Change) {
+	for _, p := range c.Sandboxes {
+		if p.Is != nil || !f.isTraced(f.appliedTo(p.Was.ID), v, p.Was.ID) {
+			continue
+		}
+		rules := f.Egress.Snapshot(p.Was.ID)
+
+		f.mu.Lock()
+		if f.directory != nil && f.directory.residents[p.Was.ID] != nil {
+			f.directory.residents[p.Was.ID].lastRules = rules
+		}
+		f.mu.Unlock()
+	}
 }
 
 // deciding returns the names of the policies responsible for a flow's verdict. For an allowed flow, these are the
@@ -50,7 +75,7 @@ func (f *Feature) deciding(s sighting) []string {
 			return allowing
 		}
 	}
-	verdict := f.judge(sender.sandboxID, s)
+	verdict := f.judge(sender.resident, s)
 	if verdict.By != "" {
 		return append([]string{verdict.By}, allowing...)
 	}

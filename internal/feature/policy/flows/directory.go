@@ -7,6 +7,8 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/drivers/linkoption"
+	"github.com/docker/libnetwork/internal/feature/policy/egress"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 const (
@@ -25,7 +27,10 @@ type directory struct {
 	residents map[string]*resident // by sandbox ID
 	byLink    map[string]attachment
 	byAddress map[netip.Addr]attachment
-	departed  []departure
+	departed  []*resident
+	// entered holds the bridge port of each recent connection whose verdict is left to later rules. Without br_netfilter,
+	// the IP-layer rules log no port.
+	entered map[connection]string
 	// peers caches which container or machine has an IP address. The cache is cleared after any commit. A commit is
 	// detected by comparing the generation field below with Feature.generation.
 	peers      map[peerKey]End
@@ -38,6 +43,15 @@ type resident struct {
 	links     []string
 	addresses []netip.Addr
 	names     *names
+	// left is when the container was deleted, or described anew. It is zero until then.
+	left time.Time
+	// lastRules is set just before the sandbox is deleted, if its connections are logged.
+	lastRules *egress.Snapshot
+}
+
+// isGone reports whether the container left so long ago that no more of its packets are expected.
+func (r *resident) isGone(now time.Time) bool {
+	return !r.left.IsZero() && now.Sub(r.left) > departedTime
 }
 
 // attachment is a local container together with one of its networks. A gateway link counts as part of the container's
@@ -48,11 +62,6 @@ type attachment struct {
 	gateway bool
 }
 
-type departure struct {
-	*resident
-	at time.Time
-}
-
 type peerKey struct {
 	networkID string
 	address   netip.Addr
@@ -61,7 +70,7 @@ type peerKey struct {
 func newDirectory(f *Feature) *directory {
 	d := &directory{
 		f: f, residents: make(map[string]*resident), byLink: make(map[string]attachment), byAddress: make(map[netip.Addr]attachment),
-		peers: make(map[peerKey]End),
+		entered: make(map[connection]string), peers: make(map[peerKey]End),
 	}
 	v := f.Core.View()
 	for _, sb := range v.Sandboxes() {
@@ -74,14 +83,14 @@ func newDirectory(f *Feature) *directory {
 func (d *directory) update(v *cnm.View, sandboxIDs []string) {
 	clear(d.peers)
 	now := time.Now()
-	for len(d.departed) > 0 && now.Sub(d.departed[0].at) > departedTime {
-		d.forget(d.departed[0].resident)
+	for len(d.departed) > 0 && d.departed[0].isGone(now) {
+		d.forget(d.departed[0])
 		d.departed = d.departed[1:]
 	}
 	for _, id := range sandboxIDs {
 		resolved, was := new(names), d.residents[id]
 		if was != nil {
-			resolved, d.departed = was.names, append(d.departed, departure{was, now})
+			resolved, was.left, d.departed = was.names, now, append(d.departed, was)
 			delete(d.residents, id)
 		}
 		if sb := v.Sandbox(id); sb != nil {
@@ -122,6 +131,7 @@ func (d *directory) add(v *cnm.View, sb *cnm.Sandbox, resolved *names) {
 		for _, p := range ports {
 			if p.owner == owner {
 				d.byLink[p.link], r.links = a, append(r.links, p.link)
+				d.f.Log.RememberPort(p.link)
 			}
 		}
 		for _, address := range addresses {
@@ -144,13 +154,35 @@ func (d *directory) at(link string, address netip.Addr) (attachment, bool) {
 	return a, found
 }
 
+// notePort remembers the bridge port of a packet that will be logged again.
+func (d *directory) notePort(p netstate.LoggedPacket) {
+	if len(d.entered) >= maxRepeats {
+		clear(d.entered)
+	}
+	d.entered[connection{from: p.From, to: p.To, protocol: p.Protocol}] = p.In
+}
+
+// notedPort returns the bridge port that notePort has remembered for a packet's connection, or "".
+func (d *directory) notedPort(p netstate.LoggedPacket, now time.Time) string {
+	link := d.entered[connection{from: p.From, to: p.To, protocol: p.Protocol}]
+	if a, found := d.byLink[link]; !found || a.isGone(now) {
+		return ""
+	}
+	return link
+}
+
 func (a attachment) end(address netip.Addr) End {
 	return End{Address: address, Container: a.Container, Network: a.network}
 }
 
 // peer identifies the container, host or external machine that has an address, as seen from the given container and
-// network.
-func (d *directory) peer(from attachment, address netip.Addr) End {
+// network. The packet's bridge port on that side, if known, takes precedence, because another container may have taken over
+// the address since the packet was logged.
+func (d *directory) peer(from attachment, link string, address netip.Addr) End {
+	if a, found := d.byLink[link]; found && d.byAddress[address].resident != a.resident && slices.Contains(a.addresses, address) {
+		return d.withService(d.f.Core.View().Network(a.networkID), a.end(address))
+	}
+
 	if now := d.f.generation.Load(); now != d.generation || len(d.peers) >= maxPeers {
 		d.generation = now
 		clear(d.peers)

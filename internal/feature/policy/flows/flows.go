@@ -124,6 +124,8 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 	if !f.enabled.Load() {
 		return nil
 	}
+	f.keepLastRules(v, c)
+
 	current := f.current()
 	for _, id := range c.SandboxIDs() {
 		// Switch the sandbox to the current flow recordings in two cases only. The first is a repair, which compares the
@@ -241,8 +243,19 @@ func (f *Feature) setReading(ctx context.Context, wanted bool) (err error) {
 			f.broken.Store(&err)
 			f.Core.Queue.Add(kind, "")
 		})
+		f.rememberPorts()
 	}
 	return err
+}
+
+// rememberPorts tells a new log reader the bridge ports of the existing containers.
+func (f *Feature) rememberPorts() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	for link := range f.directory.byLink {
+		f.Log.RememberPort(link)
+	}
 }
 
 func (f *Feature) setDirectory(wanted bool) {

@@ -76,10 +76,19 @@ type sighting struct {
 }
 
 func (f *Feature) observe(p netstate.LoggedPacket, now time.Time) {
+	if p.In == "" && p.Out == "" {
+		p.In = f.directory.notedPort(p, now)
+	}
+
 	s, found := f.sight(p)
-	if !found || (s.Verdict == Allowed && !s.inbound && f.reportedLater(s)) {
+	if !found {
 		return
 	}
+	if s.Verdict == Allowed && !s.inbound && f.reportedLater(s) {
+		f.directory.notePort(p)
+		return
+	}
+
 	c := connection{from: p.From, to: p.To, protocol: p.Protocol, dropped: s.Verdict == Dropped}
 	if sender, local := f.directory.at(p.In, p.From.Addr()); local {
 		c.sender = sender.sandboxID
@@ -143,13 +152,13 @@ func (f *Feature) sight(p netstate.LoggedPacket) (s sighting, found bool) {
 	}
 	s.uncounted = p.Reason == netstate.LogClientDrop
 	if !s.inbound {
-		s.From, s.To = s.at.end(from), d.peer(s.at, to)
+		s.From, s.To = s.at.end(from), d.peer(s.at, p.Out, to)
 		if s.To.Container == nil {
 			s.To.Names, s.To.Host = s.at.names.of(to), s.To.Host || s.at.names.host[to]
 		}
 		return s, true
 	}
-	s.From, s.To = d.peer(s.at, from), d.peer(s.at, to)
+	s.From, s.To = d.peer(s.at, p.In, from), d.peer(s.at, p.Out, to)
 	s.From.Service = ""
 	// A bridge floods frames for an unknown MAC address to all ports. So ignore the packet unless its destination is the
 	// container for which it was logged (s.at).
