@@ -14,16 +14,29 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
+// openLog opens the packet log of a namespace. It closes the reader after a time limit, so that Read cannot hang.
+func openLog(t *testing.T, namespace string) (reader *nflog.Reader) {
+	t.Helper()
+	if err := kerneltest.Do(namespace, func() (err error) {
+		reader, err = nflog.Open(nft.Options{Table: "libnetwork-test"}.LogGroup())
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+
+	limit := time.AfterFunc(kerneltest.Limit, func() { _ = reader.Close() })
+	t.Cleanup(func() {
+		if limit.Stop() {
+			_ = reader.Close()
+		}
+	})
+	return reader
+}
+
 func TestTraceOfOtherPorts(t *testing.T) {
 	b := newBridged(t, 2)
 	kerneltest.Serve(t, b.namespace, "host", 80)
-	var reader *nflog.Reader
-	b.ok(kerneltest.Do(b.namespace, func() (err error) {
-		reader, err = nflog.Open(nft.Options{Table: "libnetwork-test"}.LogGroup())
-		return err
-	}))
-	defer reader.Close() //nolint:errcheck // nothing to lose
-	defer time.AfterFunc(kerneltest.Limit, func() { _ = reader.Close() }).Stop()
+	reader := openLog(t, b.namespace)
 	ask := func(from int, protocol, address string) {
 		_, err := kerneltest.Ask(b.containers[from-1], protocol, address, kerneltest.Limit)
 		b.ok(err)
@@ -57,13 +70,7 @@ func TestTraceOfOtherPorts(t *testing.T) {
 func TestLogNamesADeletedPort(t *testing.T) {
 	b := newBridged(t, 1)
 	kerneltest.Serve(t, b.namespace, "host", 80)
-	var reader *nflog.Reader
-	b.ok(kerneltest.Do(b.namespace, func() (err error) {
-		reader, err = nflog.Open(nft.Options{Table: "libnetwork-test"}.LogGroup())
-		return err
-	}))
-	defer reader.Close() //nolint:errcheck // nothing to lose
-	defer time.AfterFunc(kerneltest.Limit, func() { _ = reader.Close() }).Stop()
+	reader := openLog(t, b.namespace)
 
 	b.apply(changes(netstate.Add, "sandbox/1", parse(t, "trace veth1")...))
 	reader.RememberPort("veth1")

@@ -18,8 +18,8 @@ type PacketLog interface {
 	// Flush waits until the reader has delivered the packets that were logged before the call. Without a reader, it returns
 	// at once.
 	Flush(ctx context.Context) error
-	// RememberPort makes the current reader name a bridge port also in the packets that it delivers after the port's
-	// deletion. Without a reader or such a port, it does nothing.
+	// RememberPort looks up a bridge port now, so that the reader can still name the port after its deletion. It does
+	// nothing if no reader runs, or if the port does not exist.
 	RememberPort(name string)
 	// Counters returns the rules' packet counters, whether or not Read is active.
 	Counters(ctx context.Context) (netstate.VerdictCounters, error)

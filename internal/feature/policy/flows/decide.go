@@ -14,8 +14,8 @@ import (
 // further along its path that give the final verdict.
 func (f *Feature) reportedLater(s sighting) bool {
 	// A routed packet that is not TCP gets its final egress verdict from the IP-layer rules, which run after the bridge
-	// rules. The verdict is made there because conntrack can recognize replies at the IP layer. So does any packet to
-	// the host, because only those rules know the host's addresses.
+	// rules. The verdict is made there because conntrack can recognize replies at the IP layer. A TCP packet to the
+	// host also gets its verdict there, because only those rules know the host's addresses.
 	isRestricted := func() bool { return len(f.egress(s.at.Container, Dropped))+len(f.egress(s.at.Container, Audited)) > 0 }
 	if s.routed && isRestricted() && (s.Protocol != netstate.TCP || f.Egress.IsHost(s.To.Address)) {
 		if verdict := f.judge(s.at.resident, s); !verdict.Allowed || !verdict.Selected() {

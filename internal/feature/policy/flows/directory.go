@@ -43,7 +43,7 @@ type resident struct {
 	links     []string
 	addresses []netip.Addr
 	names     *names
-	// left is when the container was deleted, or described anew. It is zero until then.
+	// left is when the container was deleted, or when an update replaced this entry. It is zero until then.
 	left time.Time
 	// lastRules is set just before the sandbox is deleted, if its connections are logged.
 	lastRules *egress.Snapshot
